@@ -181,18 +181,18 @@ class _Writer(asyncio.Protocol):
 
     def _send(self, number: int) -> None:
         assert self._transport is not None
-        chunks = []
+        lines = []
         now = time.monotonic()
         for update in self._updates:
             traced = update % self._traced_every == 0
             mark = ',"trace":true' if traced else ""
-            line = f'{{"op":"put","key":"{self._keys}.u{update}","value":{update}{mark}}}\n'
-            chunks.append(f"{len(line):x}\r\n{line}\r\n")
+            lines.append(f'{{"op":"put","key":"{self._keys}.u{update}","value":{update}{mark}}}\n')
             self._outstanding.append((now, traced))
-            if len(chunks) == number:
+            if len(lines) == number:
                 break
-        if chunks:
-            self._transport.write("".join(chunks).encode())
+        if lines:
+            chunk = "".join(lines).encode()
+            self._transport.write(b"%x\r\n%b\r\n" % (len(chunk), chunk))
         elif not self._outstanding and not self.finished.done():
             self._transport.write(b"0\r\n\r\n")
             self.finished.set_result(None)

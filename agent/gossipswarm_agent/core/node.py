@@ -77,6 +77,8 @@ _REPLICATION: Final = (
 )  # fmt: skip
 _EVERYDAY: Final = frozenset((wire.Ping, wire.Ack, wire.Heartbeat))
 """Messages that idle agents exchange all the time; they concern nobody but membership and regions."""
+_WRITING: Final = frozenset((LocalWrite, Durable, wire.Receipt, wire.ReceiptRequest))
+"""What comes with every write, besides its batch. It moves few deadlines, and looking at all would cost as much as the rest."""
 
 
 _Handler: TypeAlias = Callable[[Any, Member], None]
@@ -218,7 +220,8 @@ class Node:
             ctx.lag = max(0.0, now.mono - self.deadline)
             self._tick()
         else:
-            self._busied = True
+            if type(event) not in _WRITING:
+                self._busied = True
             self._order(event)
         self._finish()
         ctx.effects = []
@@ -261,12 +264,13 @@ class Node:
     def _finish(self) -> None:
         self.receipts.flush()
         if self._changed:
-            keys = tuple(dict.fromkeys(chain(*self._changed)))
+            first, *more = self._changed
+            keys = tuple(dict.fromkeys(chain(first, *more)) if more else first)
             self._changed.clear()
             self._ctx.effects.append(Changed(keys))
             self.parameters.note_changes(keys)
         if not (self._busied or self._attended):
-            # Nothing but batches, which wake up few, and nobody later than before.
+            # Nothing but writes, which wake up few, and nobody later than before.
             woken = min(self.relay.deadline, self.rounds.deadline, self.sync.deadline)
             self._calm_until = min(self._calm_until, woken)
             self.deadline = min(self.deadline, self._calm_until, self.regions.deadline)
@@ -306,14 +310,18 @@ class Node:
         """An own batch goes out: by trees, by a relay, or by rumor."""
         self.sync.news()
         self._note_large(batch, frame)
+        if batch.traced or batch.deleted:
+            self._busied = True  # receipts are awaited, or deletions collected
         self._ctx.count("batches_out_spread")
         self._ctx.count("updates_out_spread", len(batch.keys))
         if not self._ctx.settings.eager:
             self.rounds.hear(frame, 1)
             return
-        self.relay.observe(len(batch.keys))
+        self.relay.observe(batch.writes)
         if not self.relay.offer(batch, frame):
-            self.broadcast.send(frame)
+            self._busied = True
+            # If this turns out to be the start of a burst, one tree has to do, as in the stream.
+            self.broadcast.send(frame, None if self.relay.busy else lambda: self.relay.busy)
 
     # --- the network ------------------------------------------------------------------------------
 
@@ -346,8 +354,9 @@ class Node:
             if kind is Batch:
                 self._receive_batch(message, inbound, member)
                 continue
-            self._attended = True
-            if kind not in _EVERYDAY:
+            if kind in _EVERYDAY:
+                self._attended = True
+            elif kind not in _WRITING:
                 self._busied = True
             if inbound.tree == DIRECT or self.broadcast.forward(inbound, sender):
                 self._route(message, inbound, member)
@@ -401,7 +410,7 @@ class Node:
         if applied.batch.deleted:
             self._busied = True  # they may be collected some time
         self.sync.news()
-        self.relay.observe(applied.rows)
+        self.relay.observe(applied.batch.writes)
         kind = "repair" if hop is None else "spread"
         self._ctx.count(f"batches_in_{kind}")
         self._ctx.count(f"updates_in_{kind}", applied.rows)
@@ -509,7 +518,7 @@ class Node:
             # which the others compute from the sender in the frame.
             for batch in fresh:
                 frame = Frame(wire.encode(replace(batch, sender=self._ctx.name)))
-                self.broadcast.send(frame, home_only=True)
+                self.broadcast.send_home(frame)
 
     def _check_own_origin(self, message: wire.Vector) -> None:
         """Peers know more of our writes than we do: our disk was restored from an older copy."""

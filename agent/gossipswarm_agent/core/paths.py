@@ -116,7 +116,7 @@ def flatten(key: str, value: Any) -> dict[str, Any]:
 
 
 def _flatten(key: str, value: Any, leaves: dict[str, Any]) -> None:
-    if not isinstance(value, Mapping) or not value:
+    if not isinstance(value, dict) or not value:
         leaves[key] = value
         if len(leaves) > MAX_LEAVES:
             raise WriteRefused(

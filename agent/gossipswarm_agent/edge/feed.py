@@ -14,14 +14,12 @@ from typing import Final, TypeAlias
 from gossipswarm_agent.core import paths
 from gossipswarm_agent.core.store.change_feed import within
 from gossipswarm_agent.core.store.extraction import without_rows
-from gossipswarm_agent.core.store.hashtree import MASK
 from gossipswarm_agent.core.store.state import State
-from gossipswarm_agent.core.store.store import dot_of
 from gossipswarm_agent.core.store.tokens import TOKENS
 from gossipswarm_agent.core.store.versions import VersionVector, without
 from gossipswarm_agent.core.wire.batch import pack
 from gossipswarm_agent.core.wire.messages import encode as encode_message
-from gossipswarm_agent.core.wire.rows import Ranges, Row
+from gossipswarm_agent.core.wire.rows import MASK, Ranges, Row, dot_of
 from gossipswarm_agent.edge.frames import PIECE_BYTES, Begin, End, Rows, encode
 
 PORTION_DOTS: Final = 2048

@@ -15,9 +15,9 @@ from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.paths import covers
 from gossipswarm_agent.core.settings import DEFAULTS, merge, merge_valid
 from gossipswarm_agent.core.store.state import State
-from gossipswarm_agent.core.store.store import dot_of
 from gossipswarm_agent.core.store.versions import VersionVector
 from gossipswarm_agent.core.wire.batch import from_rows, open_batch
+from gossipswarm_agent.core.wire.rows import dot_of
 from gossipswarm_agent.edge.frames import Collect, End, Rows, Terms
 
 _NO_HISTORY: Final = {"history_versions": 0}

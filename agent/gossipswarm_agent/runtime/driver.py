@@ -89,8 +89,8 @@ class Driver:
         self._loop = asyncio.get_running_loop()
         self._replies: dict[int, asyncio.Future[Any]] = {}
         self._last_token = 0
-        self._writes: set[_Written] = set()
-        """Replies that are still due."""
+        self._writes: dict[int, _Written] = {}
+        """Those of the replies that are to writes."""
         self._requests: OrderedDict[str, _Written] = OrderedDict()
         self._timer: asyncio.TimerHandle | None = None
         self._timer_serves = math.inf
@@ -188,10 +188,12 @@ class Driver:
 
     def _finish(self, effect: Reply) -> None:
         reply = self._replies.pop(effect.token, None)
+        self._writes.pop(effect.token, None)
         if reply is None or reply.done():
             return  # whoever asked has given up
         if effect.error is not None:
             reply.set_exception(effect.error)
+            reply.exception()  # an error that nobody awaits any more is no news for the log
         else:
             reply.set_result(effect.result)
 
@@ -215,10 +217,7 @@ class Driver:
             raise WriteRefused(503, "leaving", "this agent is about to leave; ask another one", 1.0)
         reply: _Written
         token, reply = self._expect()
-        self._writes.add(reply)
-        reply.add_done_callback(self._writes.discard)
-        # Whoever asked may have given up: an error that nobody awaits is no news.
-        reply.add_done_callback(_failed)
+        self._writes[token] = reply
         if request_id is not None:
             self._requests[request_id] = reply
             if len(self._requests) > REQUESTS_REMEMBERED:
@@ -226,9 +225,9 @@ class Driver:
         try:
             self.handle(LocalWrite(token, tuple(mutations), traced, system, within))
         except BaseException:
-            self._replies.pop(token, None)
-            self.commits.mend()
             reply.cancel()
+            self._finish(Reply(token))
+            self.commits.mend()
             raise
         if reply.done():
             return reply.result()
@@ -237,8 +236,8 @@ class Driver:
 
     async def settled(self) -> None:
         """Return once every write that is under way was acknowledged or refused."""
-        while self._writes:
-            await asyncio.wait(self._writes)
+        while due := [reply for reply in self._writes.values() if not reply.done()]:
+            await asyncio.wait(due)
 
     # --- time -------------------------------------------------------------------------------------
 
@@ -289,6 +288,5 @@ class Driver:
         self._closed = True
         if self._timer is not None:
             self._timer.cancel()
-        for reply in self._replies.values():
-            if not reply.done():
-                reply.set_exception(Stopped())
+        for token in list(self._replies):
+            self._finish(Reply(token, error=Stopped()))

@@ -35,6 +35,7 @@ from gossipswarm_agent.runtime.journal_recovery import (
     Recovery,
     journal_files,
     recover,
+    typed_error,
     typed_errors,
 )
 from gossipswarm_agent.runtime.syncing import Request, syncer_of
@@ -72,6 +73,7 @@ class Journal:
         self.on_fsync: Callable[[float], None] | None = None
         """Told the seconds of every fdatasync, on the event loop."""
         self._lock = lock
+        self._device = os.fstat(lock).st_dev
         self._next_number = recovery.next_number
         self._snapshot_bytes = recovery.snapshot_bytes
         self.segment_bytes = recovery.segment_bytes
@@ -135,12 +137,14 @@ class Journal:
         if segment is not None and segment.size >= SEGMENT_BYTES:
             self._retire_segment()
             segment = None
-        with typed_errors("append to the journal in", self.directory):
+        try:
             if segment is None:
                 segment = self._segment = _Segment(self.directory, self._next_number)
                 self._next_number += 1
                 self._names_changed = True
             self._write(segment, records)
+        except OSError as error:
+            raise typed_error(error, "append to the journal in", self.directory) from error
 
     def _write(self, segment: _Segment, records: Sequence[Record]) -> None:
         pieces = form.encode_records(records, segment.salt)
@@ -200,28 +204,28 @@ class Journal:
     def _start_sync(self) -> None:
         self._is_syncing, self._is_dirty = True, False
         served, self._waiting = self._waiting, []
-        descriptors, self._retired = self._retired, []
-        if self._segment is not None:
-            # Ours to close: a snapshot may retire the segment while its fdatasync is under way.
-            descriptors.append(os.dup(self._segment.descriptor))
+        retired, self._retired = self._retired, []
+        # If this one is retired meanwhile, it is closed after the next sync.
+        descriptors = retired if self._segment is None else [*retired, self._segment.descriptor]
         directory = self.directory if self._names_changed else None
         self._names_changed = False
-        done = partial(self._finish_sync, served)
-        syncer_of(asyncio.get_running_loop()).sync(Request(descriptors, directory, done))
+        done = partial(self._finish_sync, served, retired)
+        syncer_of(asyncio.get_running_loop()).sync(
+            Request(descriptors, self._device, directory, done)
+        )
 
     def _finish_sync(
         self,
         served: list[Callable[[JournalError | None], None]],
+        retired: list[int],
         seconds: float,
         error: OSError | None,
     ) -> None:
         self._is_syncing = False
-        try:
-            with typed_errors("sync the journal in", self.directory):
-                if error is not None:
-                    raise error
-        except JournalError as failure:
-            self._failure = failure
+        for descriptor in retired:
+            os.close(descriptor)
+        if error is not None:
+            self._failure = typed_error(error, "sync the journal in", self.directory)
         else:
             self.fsync_seconds.append(seconds)
             if self.on_fsync is not None:

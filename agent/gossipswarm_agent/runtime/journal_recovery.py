@@ -40,14 +40,19 @@ class JournalLocked(JournalError):
     """Another process, or another journal in this one, has the directory open."""
 
 
+def typed_error(error: OSError, action: str, path: Path) -> JournalError:
+    """DiskFull or JournalError, with a message for the operator."""
+    kind = DiskFull if error.errno in _FULL else JournalError
+    return kind(f"cannot {action} {path}: {error.strerror or error}")
+
+
 @contextmanager
 def typed_errors(action: str, path: Path) -> Iterator[None]:
-    """Turn an OSError into DiskFull or JournalError with a message for the operator."""
+    """Raise the ``typed_error`` of an OSError."""
     try:
         yield
     except OSError as error:
-        kind = DiskFull if error.errno in _FULL else JournalError
-        raise kind(f"cannot {action} {path}: {error.strerror or error}") from error
+        raise typed_error(error, action, path) from error
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,6 +15,7 @@ from __future__ import annotations
 import hashlib
 import os
 import secrets
+import time
 import weakref
 from collections import OrderedDict
 from collections.abc import Iterable
@@ -39,7 +40,9 @@ PLAINTEXT_ID: Final = bytes(KEY_ID_BYTES)
 _COUNTER_END: Final = 1 << 32
 _OPENED_FRAMES: Final = 4096
 _OPENED_BYTES: Final = 16 << 20
-"""Opened frames that are kept for the other agents of a process, the latest of them."""
+_OPENED_SECONDS: Final = 0.5
+"""Limits of the opened frames that are kept for the other agents of a process; the time counts from the last use. Decoded, a frame takes
+ten times its bytes."""
 
 
 class _Opened:
@@ -53,19 +56,29 @@ class _Opened:
         self.has_neighbours = False
         """Several keyrings of this process have the key."""
         # A plain dictionary looks for its first item among all that were taken out before.
-        self._frames: OrderedDict[bytes, Frame] = OrderedDict()
+        self._frames: OrderedDict[bytes, tuple[Frame, float]] = OrderedDict()
+        """With the time of their last use, the latest last."""
         self._bytes = 0
 
     def get(self, sealed: bytes) -> Frame | None:
-        return self._frames.get(sealed[13:25] + sealed[-TAG_BYTES:])
+        name = sealed[13:25] + sealed[-TAG_BYTES:]
+        found = self._frames.pop(name, None)
+        if found is None:
+            return None
+        self._frames[name] = found[0], time.monotonic()
+        return found[0]
 
     def put(self, frame: Frame) -> None:
-        sealed = frame.sealed
+        sealed, frames, now = frame.sealed, self._frames, time.monotonic()
         assert sealed is not None
-        self._frames[sealed[13:25] + sealed[-TAG_BYTES:]] = frame
+        frames[sealed[13:25] + sealed[-TAG_BYTES:]] = frame, now
         self._bytes += len(frame.body)  # which may have come compressed
-        while self._bytes > _OPENED_BYTES or len(self._frames) > _OPENED_FRAMES:
-            _, oldest = self._frames.popitem(last=False)
+        while frames:
+            oldest, used = next(iter(frames.values()))
+            fits = self._bytes <= _OPENED_BYTES and len(frames) <= _OPENED_FRAMES
+            if fits and now - used < _OPENED_SECONDS:
+                return
+            frames.popitem(last=False)
             self._bytes -= len(oldest.body)
 
 

@@ -43,7 +43,7 @@ HELLO_BYTES: Final = 1024
 
 LARGE_FRAME: Final = 16 << 10
 """Bytes of a frame that may take milliseconds."""
-ROUND_SECONDS: Final = 0.05
+ROUND_SECONDS: Final = 0.002
 """In one round of an event loop no large frame is taken later than this after the first. A process may host a hundred agents, which all
 get the same at once: what is small and came meanwhile would wait for seconds.
 """

@@ -17,7 +17,9 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
+
+import msgspec
 
 from gossipswarm_agent.runtime.files import sync, sync_file_system
 
@@ -31,10 +33,12 @@ AVOID_SECONDS: Final = 30.0
 _log = logging.getLogger(__name__)
 
 
-class Request(NamedTuple):
-    """Files to sync and then to close."""
+class Request(msgspec.Struct, frozen=True):
+    """Files of one journal to sync. It keeps them open until ``done`` is called."""
 
     descriptors: Sequence[int]
+    device: int
+    """Of their file system."""
     directory: Path | None
     """Where names have changed."""
     done: Callable[[float, OSError | None], None]
@@ -79,7 +83,7 @@ class Syncer:
         by_device: dict[int, list[Request]] = {}
         for _ in range(len(self._waiting)):
             request = self._waiting.popleft()
-            by_device.setdefault(os.fstat(request.descriptors[0]).st_dev, []).append(request)
+            by_device.setdefault(request.device, []).append(request)
         served: list[tuple[Request, float, OSError | None]] = []
         for device, requests in by_device.items():
             began = time.monotonic()
@@ -97,9 +101,6 @@ class Syncer:
             else:
                 self.alone += len(requests)
                 served += map(_sync_files, requests)
-            for request in requests:
-                for descriptor in request.descriptors:
-                    os.close(descriptor)
         loop.call_soon_threadsafe(self._finish, loop, served)
 
 

@@ -13,10 +13,10 @@ from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.core.store.resolution import decode_value
 from gossipswarm_agent.core.wire.batch import (
     MAX_COUNT,
-    contract,
     from_rows,
     merge,
     pack,
+    ranges_of,
     split,
     take,
     validate,
@@ -34,18 +34,6 @@ from support.core.replicas import (
     steps,
     write,
 )
-
-runs = st.lists(
-    st.tuples(st.sampled_from(["a/1", "b/1"]), st.integers(1, 9), st.integers(1, 4), st.integers(1, 3)),
-    max_size=5,
-)  # fmt: skip
-
-
-@given(runs)
-def test_runs_expand_to_dots_and_contract_again(given_runs: list[Any]) -> None:
-    origins, sequences = expand(given_runs)
-    assert len(origins) == sum(dots * rows for _, _, dots, rows in given_runs)
-    assert expand(contract(origins, sequences)) == (origins, sequences)
 
 
 @settings(max_examples=50)
@@ -76,8 +64,9 @@ def test_taking_rows_keeps_their_metadata(story: list[Any], data: Any) -> None:
         return
     whole = merge(batches, "relay")
     rows = list(whole.rows)
-    chosen = sorted(data.draw(st.sets(st.integers(0, len(rows) - 1))))
-    assert [plain(row) for row in take(whole, chosen).rows] == [plain(rows[i]) for i in chosen]
+    chosen = data.draw(st.sets(st.sampled_from([row.dot for row in rows])))
+    part = take(whole, ranges_of((*dot, 1, 1) for dot in sorted(chosen)))
+    assert part.rows == received(part).rows == [row for row in rows if row.dot in chosen]
     assert encode(from_rows(rows, "relay")) == encode(whole)
     packed = [row for batch in pack(rows, 300) for row in batch.rows]
     assert list(map(plain, packed)) == list(map(plain, rows))

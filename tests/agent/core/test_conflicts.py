@@ -215,17 +215,17 @@ def test_only_visible_changes_are_reported() -> None:
     one, two = new_state("one"), new_state("two", START_MS + 5)
     loser, winner = put(one, "k", 1), put(two, "k", 2)
     state = new_state(wall=START_MS + 10)
-    assert state.apply(winner).changed == ["k"]
-    assert state.apply(loser).changed == []
+    assert state.apply(winner).changed == ("k",)
+    assert state.apply(loser).changed == ()
     state = new_state(wall=START_MS + 10)
     state.apply(loser)
-    assert state.apply(winner).changed == ["k"]
+    assert state.apply(winner).changed == ("k",)
 
 
 def test_deletion_of_an_unknown_key_reports_no_change() -> None:
     writer, reader = new_state("writer"), new_state()
     put(writer, "k", 1)
-    assert reader.apply(mutate(writer, Mutation("delete", "k"))).changed == []
+    assert reader.apply(mutate(writer, Mutation("delete", "k"))).changed == ()
     assert reader.tombstone_count == 1
 
 

@@ -131,7 +131,7 @@ def test_version_counts_updates_across_deletions() -> None:
         _, (result,), _ = write(state, [Mutation("put", "k", expected)])
         assert result.version == expected
     _, (result,), changed = write(state, [Mutation("delete", "k")])
-    assert (result.version, result.etag, result.changed, changed) == (3, "", 1, ["k"])
+    assert (result.version, result.etag, result.changed, changed) == (3, "", 1, ("k",))
     _, (result,), _ = write(state, [Mutation("put", "k", "back")])
     assert result.version == 4
 
@@ -177,7 +177,7 @@ def test_each_mutation_has_its_own_dot_and_result() -> None:
     assert [result.changed for result in results] == [2, 0, 1]
     assert batch.runs == [("writer/1", 1, 1, 2), ("writer/1", 2, 1, 1)]
     assert batch.traced == [("writer/1", 1), ("writer/1", 2)]
-    assert changed == ["a.x", "a.y", "b"]
+    assert changed == ("a.x", "a.y", "b")
     assert results[2].etag == state.read("b").etag  # type: ignore[union-attr]
     assert results[0].etag == state.read("a").etag  # type: ignore[union-attr]
 

@@ -109,7 +109,7 @@ def test_known_batch_changes_nothing() -> None:
     batch = put(writer, "app", {"a": 1, "b": 2})
     assert reader.apply(batch).rows == 2
     again = reader.apply(batch)
-    assert (again.rows, again.changed, again.fresh, again.batch) == (0, [], {}, None)
+    assert (again.rows, again.changed, again.fresh, again.batch) == (0, (), {}, None)
 
 
 def test_only_the_new_rows_of_a_batch_are_applied() -> None:
@@ -118,7 +118,7 @@ def test_only_the_new_rows_of_a_batch_are_applied() -> None:
     reader.apply(first)
     applied = reader.apply(merge([first, second], "relay"))
     assert applied.fresh == {"two/1": [(1, 1)]}
-    assert applied.changed == ["b.c", "b.d"]
+    assert applied.changed == ("b.c", "b.d")
     assert applied.batch is not None
     assert applied.batch.keys == ["b.c", "b.d"]
 
@@ -140,7 +140,7 @@ def test_write_out_of_order_leaves_a_gap_until_filled() -> None:
     first, second = put(writer, "k", 1), put(writer, "k", 2)
     reader.apply(second)
     assert reader.vector.gaps() == {"writer/1": [(1, 1)]}
-    assert reader.apply(first).changed == []
+    assert reader.apply(first).changed == ()
     assert reader.vector.gaps() == {}
     assert reader.read("k").value == 2  # type: ignore[union-attr]
 

@@ -168,5 +168,6 @@ def test_convergent_after_random_lives(seed: int, monkeypatch: pytest.MonkeyPatc
             above in inner.index.interior for key in inner.leaves for above in paths.ancestors(key)
         )
         listed = [*inner.index._ordered, *inner.index._new]
-        assert sorted(set(listed) - inner.index._gone) == sorted(inner.leaves)
-        assert len(set(listed)) == len(listed)
+        assert sorted(listed) == sorted(inner.leaves)
+        assert state.tombstone_count == len({row.key for row in inner.all_rows() if row.deleted})
+        assert sum(state.bucket_hashes()) % (1 << 64) == state.state_hash

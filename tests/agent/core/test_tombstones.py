@@ -186,7 +186,7 @@ def test_comparison_repairs_damage() -> None:
     buckets = differing(one, two)
     assert len(buckets) == 1
     adopted = [two.adopt(batch) for batch in sent(one, buckets)]
-    assert [applied.changed for applied in adopted] == [["k7"]]
+    assert [applied.changed for applied in adopted] == [("k7",)]
     assert facts(one) == facts(two)
 
 

@@ -13,9 +13,9 @@ Hop and tree are hints outside the seal: a forged one can waste a datagram, noth
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from math import inf
-from typing import Final
+from typing import Final, TypeAlias
 
 from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.effects import Send
@@ -40,6 +40,8 @@ LAGGING_LIMIT: Final = 256
 _REMEMBERED: Final = 4096
 """Frames per generation of the duplicate filter; two generations are kept."""
 
+_Unless: TypeAlias = Callable[[], bool] | None
+
 
 class Broadcast:
     """Computes targets, forwards frames, and knows which frames went by already."""
@@ -54,8 +56,8 @@ class Broadcast:
         """Of the live members, by region, sorted."""
         self._passed: dict[tuple[bytes, int], int] = {}
         self._passed_before: dict[tuple[bytes, int], int] = {}
-        self._lagging: deque[tuple[float, Frame, int, int]] = deque()
-        """When to start which frame, at which hop, on which tree."""
+        self._lagging: deque[tuple[float, Frame, int, _Unless]] = deque()
+        """When to start which frame, on which tree, unless what."""
 
     @property
     def deadline(self) -> float:
@@ -65,29 +67,29 @@ class Broadcast:
     def tick(self) -> None:
         """Start the further trees that are due."""
         while self._lagging and self._lagging[0][0] <= self._ctx.now.mono:
-            _, frame, hop, tree = self._lagging.popleft()
-            self._start(frame, hop, tree)
-            self._follow(frame, hop, tree + 1)
+            _, frame, tree, unless = self._lagging.popleft()
+            if unless is None or not unless():
+                self._send_from(frame, tree, unless)
 
     # --- sending ----------------------------------------------------------------------------------
 
-    def send(self, frame: Frame, hop: int = 1, home_only: bool = False) -> None:
-        """Start a frame of our own on its trees."""
-        if home_only:
-            self._start(frame, hop, 1 | HOME_ONLY)
-            return
-        self._start(frame, hop, 1)
-        self._follow(frame, hop, 2)
+    def send(self, frame: Frame, once_if: _Unless = None) -> None:
+        """Start a frame of our own on its trees; on the first alone if ``once_if`` holds when the next is due."""
+        self._send_from(frame, 1, once_if)
 
-    def _follow(self, frame: Frame, hop: int, tree: int) -> None:
-        """Start the frame's next tree a little later, if there is one."""
-        if tree > self._ctx.settings.redundancy:
+    def send_home(self, frame: Frame, hop: int = 1) -> None:
+        """Start a frame of our own on one tree through this region."""
+        self._start(frame, hop, 1 | HOME_ONLY)
+
+    def _send_from(self, frame: Frame, tree: int, unless: _Unless) -> None:
+        """Start this tree, and the next one a little later."""
+        self._start(frame, 1, tree)
+        if tree >= self._ctx.settings.redundancy:
             return
         if len(self._lagging) >= LAGGING_LIMIT:
-            self._start(frame, hop, tree)
-            self._follow(frame, hop, tree + 1)
+            self._send_from(frame, tree + 1, unless)
         else:
-            self._lagging.append((self._ctx.now.mono + TREE_LAG, frame, hop, tree))
+            self._lagging.append((self._ctx.now.mono + TREE_LAG, frame, tree + 1, unless))
 
     def _start(self, frame: Frame, hop: int, byte: int) -> None:
         targets = self._targets_of(self._ctx.name, byte)

@@ -3,6 +3,9 @@
 It finds what version vectors cannot know of: a leaf that was lost although its write was seen. Presence wins
 over absence, because a deletion leaves a tombstone; only who was behind a tombstone that has been collected
 drops what the other no longer holds.
+
+On schedule an agent only tells a peer the hash of its whole state. Buckets are hashed once two agents that have
+seen the same writes differ in that.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ from gossipswarm_agent.core.store.state import State
 from gossipswarm_agent.core.wire.batch import open_batch
 from gossipswarm_agent.core.wire.frames import Address
 from gossipswarm_agent.core.wire.messages import TreeReply, TreeRequest, encode
-from gossipswarm_agent.core.wire.rows import Batch, Ranges, expand
+from gossipswarm_agent.core.wire.rows import BUCKETS, Batch, Ranges, expand
 
 TIMEOUT: Final = 10.0
 CHUNK: Final = 256 * 1024
@@ -99,8 +102,14 @@ class Comparison:
             self._due = now + interval * self._ctx.rng.uniform(0.9, 1.1)
             # While vectors differ they say what is missing, at a hundredth of the cost.
             if self._sweep is None and not self._in_flight():
-                for peer in self._peers.choose(1):
-                    self.begin(peer.name, peer.address, None, None)
+                self._tell_root()
+
+    def _tell_root(self) -> None:
+        state = self._state
+        for peer in self._peers.choose(1):
+            self._ctx.count("comparisons")
+            root = TreeRequest(self._ctx.name, 0, [state.state_hash], state.vector.hash)
+            self._ctx.send([peer.address], root)
 
     # --- comparing --------------------------------------------------------------------------------
 
@@ -143,15 +152,16 @@ class Comparison:
         )
 
     def handle_request(self, message: TreeRequest, address: Address) -> None:
-        """Answer with the rows of the buckets that differ."""
+        """Answer with the rows of the buckets that differ; to a root that differs, with a comparison."""
         if self._sweep is not None and self._sweep.stale is not None:
             return  # what we hold is about to be corrected; it must not correct anybody
         if message.vector is not None and message.vector != self._state.vector.hash:
             return
-        own = self._state.bucket_hashes()
-        if len(own) != len(message.hashes):
-            self._ctx.count("comparisons_refused")
+        if len(message.hashes) != BUCKETS:
+            if message.hashes != [self._state.state_hash] and self._sweep is None:
+                self.begin(message.sender, address, None, None)
             return
+        own = self._state.bucket_hashes()
         differing = [bucket for bucket, value in enumerate(message.hashes) if value != own[bucket]]
         rows = self._state.bucket_rows(differing, CHUNK)
         self._send(address, message.sweep, differing, rows, answer=True)
@@ -194,7 +204,7 @@ class Comparison:
             if sweep.token is not None:
                 report = Report(
                     peer=message.sender,
-                    buckets_compared=len(self._state.bucket_hashes()),
+                    buckets_compared=BUCKETS,
                     buckets_different=len(message.buckets),
                     rows_received=received,
                     rows_sent=sent,

@@ -1,7 +1,7 @@
 """The busy path: writes of many origins share batches, merged by one relay a region.
 
 Per write, a spread tree costs every agent a datagram. Above some tens of writes a second it is cheaper to
-hand them to the region's relay, which merges what comes within a window of a few milliseconds into one
+hand them to the region's relay, which merges what comes within a window of time into one
 batch, sends it down one tree at home and hands it to the other regions' relays. A relay is no sequencer:
 it may be lost at any time, and any other may take over, because batches are idempotent and unordered.
 
@@ -38,6 +38,10 @@ CALM_SHARE: Final = 0.7
 """Of that rate, below which it is left again."""
 STREAM_DATAGRAMS: Final = 1500.0
 """Datagrams a second that a region's stream may cost the swarm: 10 batches a second at 150 agents."""
+BURST_SECONDS: Final = 0.05
+BURST_RATE: Final = 5000.0
+"""Pause between two bursts of full datagrams, from so many writes a second on; below that it shrinks with the rate. Waking up costs
+an agent more than the rows of a datagram do."""
 LONGEST_WINDOW: Final = 0.2
 """Seconds for which a relay holds rows back at most."""
 _DECAY: Final = 2.8
@@ -50,27 +54,8 @@ ATTEMPTS: Final = 3
 """Relays tried before a batch goes out over the trees of its own origin."""
 HANDED_LIMIT: Final = 4096
 """Batches whose return is awaited; the oldest is given up to repair beyond that."""
-PENDING_BYTES: Final = 8 << 20
-"""Rows a relay holds back at most before it sends at once."""
-
-
-class Rate:
-    """Exponentially decaying rate of events a second."""
-
-    __slots__ = ("_at", "_value")
-
-    def __init__(self) -> None:
-        self._value = 0.0
-        self._at = 0.0
-
-    def add(self, count: int, now: float) -> None:
-        """Count events."""
-        self._value = self.at(now) + count * _DECAY
-        self._at = now
-
-    def at(self, now: float) -> float:
-        """Events a second as of now."""
-        return self._value * math.exp((self._at - now) * _DECAY)
+BURST_BYTES: Final = 54_000
+"""What a relay holds back at most before it sends at once: every socket has room for it."""
 
 
 class _Handed(msgspec.Struct):
@@ -86,23 +71,16 @@ class _Handed(msgspec.Struct):
 class _Gathered:
     """Batches of others that wait for the next one of the stream: not passed on, and not applied here either."""
 
-    __slots__ = ("_last", "batches", "hop")
+    __slots__ = ("batches", "hop")
 
     def __init__(self) -> None:
         self.batches: list[Batch] = []
         self.hop = 0
         """The most that any of them took."""
-        self._last: dict[str, int] = {}
 
     def add(self, batch: Batch, hop: int) -> None:
         self.batches.append(batch)
         self.hop = max(self.hop, hop)
-        self._last.update(batch.last)
-
-    def overlaps(self, batch: Batch) -> bool:
-        """Whether a dot of this batch may be among them."""
-        last = self._last
-        return any(first <= last.get(origin, 0) for origin, first, _, _ in batch.runs)
 
 
 class Relay:
@@ -123,8 +101,9 @@ class Relay:
         self._regions = regions
         self._spread = spread
         self._limit = datagram_limit
-        self._rate = Rate()
-        self._busy = False
+        self._rate = 0.0
+        """As of ``_observed_at``."""
+        self._observed_at = self._busy_until = -math.inf
         self._lag = 0.0
         """By how many seconds ticks came late lately."""
         self._echo = 0.0
@@ -139,35 +118,39 @@ class Relay:
         self._far: dict[str, _Gathered] = {}
         """Those of other regions' relays, by region. Their hops do not count for what is said at home, or two relays raise each
         other's for ever."""
+        self._gathered: dict[str, int] = {}
+        """Origin to the last of its writes among all these."""
         self._pending_bytes = 0
-        self._flush_at = float("inf")
+        self._flush_at = math.inf
+        self._flushed_at = -math.inf
 
     @property
     def deadline(self) -> float:
         """When ``tick`` is next needed."""
-        return min(self._flush_at, self._handed[0].due if self._handed else float("inf"))
+        return min(self._flush_at, self._handed[0].due if self._handed else math.inf)
 
     @property
     def busy(self) -> bool:
         """Whether writes go to relays at the moment."""
-        now = self._ctx.now.mono
-        trees = self._ctx.settings.redundancy * max(self._size(), 1)
-        low, high = BUSY_RANGE
-        # A machine that is behind has no datagrams to spare; by their rate alone its few writes would look like peace.
-        late = 1 + self._lag / SLOW_LAG
-        threshold = min(high, max(low, TREE_DATAGRAMS / trees)) / late
-        # Less of it to get out again, so that a steady rate does not flap.
-        self._busy = self._rate.at(now) > (threshold * CALM_SHARE if self._busy else threshold)
-        return self._busy
+        return self._ctx.now.mono < self._busy_until
 
     def rate(self) -> float:
         """Writes a second as seen here."""
-        return self._rate.at(self._ctx.now.mono)
+        return self._rate * math.exp((self._observed_at - self._ctx.now.mono) * _DECAY)
 
     def observe(self, writes: int) -> None:
         """Writes became known here, own or others'."""
+        now = self._ctx.now.mono
         self._lag = max(self._ctx.lag, 0.95 * self._lag)
-        self._rate.add(writes, self._ctx.now.mono)
+        self._rate = self.rate() + writes * _DECAY
+        self._observed_at = now
+        trees = self._ctx.settings.redundancy * max(self._size(), 1)
+        low, high = BUSY_RANGE
+        # A machine that is behind has no datagrams to spare; by their rate alone its few writes would look like peace.
+        threshold = min(high, max(low, TREE_DATAGRAMS / trees)) / (1 + self._lag / SLOW_LAG)
+        if self.busy or self._rate > threshold:
+            # Until the rate has decayed to less than that, so that a steady one does not flap.
+            self._busy_until = now + math.log(self._rate / (threshold * CALM_SHARE)) / _DECAY
 
     # --- as one that writes -----------------------------------------------------------------------
 
@@ -225,27 +208,35 @@ class Relay:
         It is applied here with all others of the next batch: one by one, each write of a busy region would cost as much as
         twenty do together.
         """
-        if any(each.overlaps(batch) for each in (self._near, *self._far.values())):
-            self._flush()  # or a dot would be in one batch twice
+        gathered = self._gathered
+        for origin, first, _, _ in batch.runs:
+            if first <= gathered.get(origin, 0):
+                self._flush()  # or a dot could be in one batch twice
+                break
+        for origin, first, dots, _ in sorted(batch.runs):
+            gathered[origin] = first + dots - 1
         is_near = region == self._ctx.region
         (self._near if is_near else self._far.setdefault(region, _Gathered())).add(batch, hop)
         self._wait(size)
 
     def _wait(self, size: int) -> None:
+        before = self._pending_bytes
         self._pending_bytes += size
-        if self._flush_at == float("inf"):
-            self._flush_at = self._ctx.now.mono + self._window()
-        if self._pending_bytes >= min(self._limit * 0.9, PENDING_BYTES):
+        if self._pending_bytes >= BURST_BYTES:
             self._flush()
+        elif self._flush_at == math.inf or before < self._limit <= self._pending_bytes:
+            # From the last batch on: a write that comes after a pause waits for nothing.
+            due = max(self._ctx.now.mono, self._flushed_at + self._window())
+            self._flush_at = min(self._flush_at, due)
 
     def _window(self) -> float:
-        """Seconds to wait for more: none while writes are rarer than the batches that may be sent.
-
-        Those are fewer where the machine is behind: a batch costs each agent of it much the same, whatever is in it.
-        """
-        between_batches = self._size() / STREAM_DATAGRAMS * (1 + self._lag / SLOW_LAG)
-        between_writes = 1.0 / max(self.rate(), 1.0)
-        return min(LONGEST_WINDOW, max(0.0, between_batches - between_writes))
+        """Seconds between two batches of the stream."""
+        pause = BURST_SECONDS * min(1.0, self._rate / BURST_RATE)
+        if self._pending_bytes >= self._limit:
+            return pause
+        # Longer where the machine is behind: a batch costs each agent of it much the same, whatever is in it.
+        window = self._size() / STREAM_DATAGRAMS * (1 + self._lag / SLOW_LAG)
+        return min(LONGEST_WINDOW, max(pause, window))
 
     def tick(self) -> None:
         """Send the window's batch; take back what no relay returned."""
@@ -279,8 +270,10 @@ class Relay:
     def _flush(self) -> None:
         own, near, far = self._own, self._near, self._far
         self._own, self._near, self._far = [], _Gathered(), {}
+        self._gathered.clear()
         self._pending_bytes = 0
-        self._flush_at = float("inf")
+        self._flush_at = math.inf
+        self._flushed_at = self._ctx.now.mono
         crossing, hop = own + self._apply(near), near.hop
         staying: list[Batch] = []
         frames = self._frames(crossing)
@@ -294,7 +287,7 @@ class Relay:
         if staying:
             frames = self._frames(crossing + staying)
         for frame in frames:
-            self._spread.send(frame, hop + 1, home_only=True)
+            self._spread.send_home(frame, hop + 1)
         self._ctx.count("relay_batches", len(frames))
 
     def _relays_beyond(self, origin: str) -> tuple[Address, ...]:

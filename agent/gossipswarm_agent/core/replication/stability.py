@@ -29,7 +29,7 @@ PATIENCE: Final = 7.0
 """Seconds without a question after which others ask, too: they missed what the first one said."""
 SPREAD: Final = 0.5
 """Seconds within which agents collect what all of them may..."""
-PACE: Final = 1000
+PACE: Final = 2500
 """...and one more for each so many deletions. Agents of a machine share its processors, and nobody waits for this."""
 _TOKEN: Final = 0
 """Callers' tokens are above."""

@@ -154,12 +154,12 @@ class LocalWrites:
             keys = {result.dot: result.key for _, results in commit.writes for result in results}
             for origin, sequence in batch.traced:
                 self._receipts.start(origin, sequence, keys[f"{origin}:{sequence}"])
-        if len(commit.frame.body) <= self._datagram_limit:
+        if len(commit.frame.body) <= self._datagram_limit or batch.writes == 1:
             self._spread(batch, commit.frame)
         else:
             for body in split(batch, self._datagram_limit):
                 part = decode(body)
                 assert isinstance(part, Batch)
                 self._spread(part, Frame(body))
-        self._ctx.count("writes", sum(run[2] for run in batch.runs))
+        self._ctx.count("writes", batch.writes)
         self._ctx.effects += [Reply(write.token, results) for write, results in commit.writes]

@@ -16,8 +16,8 @@ class Applied(msgspec.Struct, frozen=True, gc=False):
 
     batch: Batch | None = None
     """The rows that were new: the very batch that was given, if all of it was; None if nothing was."""
-    changed: Sequence[str] = []
-    """Leaves whose visible value may be another now."""
+    changed: Sequence[str] = ()
+    """Leaves whose visible value may be another now, each once."""
     conflicts: list[Conflict] = []
     """Conflicts that it made."""
 
@@ -25,11 +25,6 @@ class Applied(msgspec.Struct, frozen=True, gc=False):
     def rows(self) -> int:
         """Leaves of writes that were new."""
         return 0 if self.batch is None else len(self.batch.keys)
-
-    @property
-    def dots(self) -> int:
-        """Writes that were new."""
-        return 0 if self.batch is None else sum(run[2] for run in self.batch.runs)
 
     @property
     def fresh(self) -> Ranges:

@@ -39,11 +39,10 @@ class ChangeFeed:
     def dots(self) -> dict[str, frozenset[Dot]]:
         """The writes that the current rows of each leaf belong to; leaves that are merely deleted left out."""
         store = self._store
-        gone = store.tombstones - store.siblings.keys()
         return {
             key: frozenset(row.dot for row in store.rows(key))
-            for key in store.leaves
-            if key not in gone
+            for key, one in store.leaves.items()
+            if not one.deleted or key in store.siblings
         }
 
 

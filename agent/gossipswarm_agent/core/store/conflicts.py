@@ -68,7 +68,8 @@ class Conflicts:
             changed += [key, *self._store.below(key)]
             found += _hidden_side(key, reader)
         new = _dots(rows)
-        return changed, [each for each in found if new & {each.loser.dot, each.winner.dot}]
+        made = [each for each in found if new & {each.loser.dot, each.winner.dot}]
+        return tuple(dict.fromkeys(changed)), made
 
     def open_and_recorded(self, reader: Reader) -> tuple[list[Conflict], list[Conflict]]:
         """Conflicts that nobody has written over since, and all that are remembered, latest first."""

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 from operator import attrgetter
 from typing import Final
 
-from gossipswarm_agent.core.wire.batch import rows_within
+from gossipswarm_agent.core.wire.batch import cut, within
 from gossipswarm_agent.core.wire.rows import Batch, Ranges, Row, Run
 
 _RECENT: Final = 4096
@@ -69,7 +69,7 @@ class DotIndex:
             latest = {
                 (row.key, row.dot): row  # once, however often it came
                 for runs, rows in self._latest
-                for row in map(rows.__getitem__, rows_within(runs, ranges))
+                for row in cut(rows, within(runs, ranges)[1])
             }
             return list(latest.values())
         found: list[Row] = []

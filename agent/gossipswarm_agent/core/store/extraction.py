@@ -9,11 +9,11 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from gossipswarm_agent.core.store.history import age_of
-from gossipswarm_agent.core.store.store import Store, dot_of
+from gossipswarm_agent.core.store.store import Store
 from gossipswarm_agent.core.store.versions import VersionVector
 from gossipswarm_agent.core.wire.batch import pack, ranges_of
 from gossipswarm_agent.core.wire.messages import Delta, encode
-from gossipswarm_agent.core.wire.rows import Ranges, Row, bucket_of
+from gossipswarm_agent.core.wire.rows import Ranges, Row, bucket_of, dot_of
 
 SNAPSHOT_BYTES: Final = 256 << 10
 """Of one record of a snapshot, about."""

@@ -16,7 +16,7 @@ from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.core.results import WriteResult
 from gossipswarm_agent.core.settings import Settings
 from gossipswarm_agent.core.store.mutation import Plan
-from gossipswarm_agent.core.wire.batch import MAX_ROWS, from_rows, size_of
+from gossipswarm_agent.core.wire.batch import MAX_ROWS, from_rows
 from gossipswarm_agent.core.wire.rows import Batch, Dot, Row
 
 _ROW_BYTES: Final = 24
@@ -78,9 +78,7 @@ class Group:
             raise
         if traced:
             self._traced += dict.fromkeys(row.dot for row in plan.rows[start:])
-        self.size += sum(
-            len(row.key) + size_of(row.value) + _ROW_BYTES for row in plan.rows[start:]
-        )
+        self.size += sum(len(row.key) + len(row.value) + _ROW_BYTES for row in plan.rows[start:])
         self.sequence = sequence
         return results
 
@@ -89,22 +87,25 @@ class Group:
         return from_rows(self._plan.rows, sender, self._traced)
 
     def _result(self, key: str, rows: Sequence[Row], now: Instant) -> WriteResult:
-        version, etag = self._plan.summary(key)
+        summary = self._plan.summary(key)
+        version, etag = summary.version, summary.etag
         changes = self._plan.set_changes
         if not rows:
             return WriteResult(key, version, etag, "", now.wall, 0, 0, changes)
-        written = [row.key for row in rows if not row.deleted]
         deleted = {row.key for row in rows if row.deleted}
+        written = len(rows) - len(deleted)
         if deleted:
             # A value that gave way to members of its own was replaced.
-            deleted.difference_update(*map(paths.ancestors, written))
+            deleted.difference_update(
+                *(paths.ancestors(row.key) for row in rows if not row.deleted)
+            )
         return WriteResult(
             key,
             version,
             etag,
             f"{rows[0].origin}:{rows[0].sequence}",
             milliseconds(rows[0].clock),
-            len(written) + len(deleted),
+            written + len(deleted),
             len(deleted),
             changes,
         )

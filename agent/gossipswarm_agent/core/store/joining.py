@@ -8,20 +8,21 @@ sets, where one row after the other would cost twenty times as much.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from collections.abc import Set as AbstractSet
+from itertools import zip_longest
 from operator import attrgetter
 from typing import Final, TypeAlias
 
 import msgspec
 
-from gossipswarm_agent.core.store.hashtree import lanes
 from gossipswarm_agent.core.store.history import Replaced
-from gossipswarm_agent.core.wire.rows import BUCKETS, Batch, Row
+from gossipswarm_agent.core.wire.rows import Batch, Row
 
 Held: TypeAlias = Row | tuple[Row, ...] | None
 """What a leaf holds: nothing, a row, or concurrent ones."""
 
 _MEMO: Final = "joined"
+_NOTHING_REPLACED: Final = Replaced(())
+_hash_of: Final = attrgetter("hash")
 
 
 class Deletions(msgspec.Struct, frozen=True):
@@ -42,47 +43,53 @@ def deletions(rows: Iterable[Row]) -> Deletions:
 class Joined(msgspec.Struct):
     """What becomes of the leaves of a batch."""
 
-    held: Sequence[Held]
-    """What they held before, row by row of the batch."""
     rows: dict[str, Row]
     """Leaf to its only current row, where that is another now."""
     new: Sequence[str]
     """Leaves that held nothing."""
-    parents: AbstractSet[str]
-    """The keys one step above the new ones."""
-    hashes: int
-    """By how much the hashes of the buckets grow."""
-    deleted: Deletions | None
+    changed: tuple[str, ...]
+    """Leaves that are others to the eye, each once."""
+    hash: int
+    """By how much the hash of the store grows..."""
+    tombstones: int = 0
+    """...and the number of its deleted leaves."""
+    deleted: Deletions | None = None
     """Leaves that are deleted now, if any."""
-    revived: Sequence[str]
-    """Leaves that were, and are not any more."""
-    changed: Sequence[str]
-    """Leaves that are others to the eye."""
-    replaced: Replaced
-    contended: Sequence[Row]
+    replaced: Replaced = _NOTHING_REPLACED
+    contended: Sequence[Row] = ()
     """Rows that do not simply take the place of what is there: these are joined in one by one."""
 
 
 def join(batch: Batch, held: Sequence[Held]) -> Joined:
     """What the batch does to leaves that hold this."""
-    known: Joined | None = batch.__dict__.get(_MEMO)
-    if known is None or known.held != held:
-        known = batch.__dict__[_MEMO] = _join(batch, held)
-    return known
+    memo: dict[int, tuple[Sequence[Held], Joined]] = batch.__dict__.setdefault(_MEMO, {})
+    # Agents of one region hold the very same rows, which compare in no time. Those of the next hold equal ones.
+    sample = id(held[-1]) if held else 0
+    known = memo.get(sample) or next(iter(memo.values()), None)
+    if known is None or known[0] != held:
+        known = memo[sample] = held, _join(batch, held)
+    return memo.setdefault(sample, (held, known[1]))[1]
 
 
 def _join(batch: Batch, held: Sequence[Held]) -> Joined:
+    if not held and not batch.deleted:
+        rows = dict(zip(batch.keys, batch.rows, strict=True))
+        if len(rows) == len(batch.keys):
+            keys = tuple(batch.keys)
+            return Joined(rows, keys, keys, sum(map(_hash_of, batch.rows)))
+    return _join_row_by_row(batch, held)
+
+
+def _join_row_by_row(batch: Batch, held: Sequence[Held]) -> Joined:
     rows: dict[str, Row] = {}
     new: list[str] = []
-    changed: list[str] = []
-    revived: list[str] = []
+    changed: dict[str, None] = {}
     replaced: list[Row] = []
     contended: list[Row] = []
-    sums: dict[int, int] = {}
-    for row, former, checksum in zip(batch.rows, held, batch.checksums, strict=True):
+    grown = tombstones = 0
+    for row, former in zip_longest(batch.rows, held):
         key = row.key
         former = rows.get(key, former)  # several writes of one leaf
-        grown = 0 if row.deleted else row.hash
         if former is None:
             new.append(key)
         elif isinstance(former, tuple) or not row.covers(former):
@@ -91,24 +98,17 @@ def _join(batch: Batch, held: Sequence[Held]) -> Joined:
         else:
             replaced.append(former)
             if former.deleted:
-                revived.append(key)
+                tombstones -= 1
             else:
                 grown -= former.hash
         rows[key] = row
-        if grown:
-            bucket = checksum % BUCKETS
-            sums[bucket] = sums.get(bucket, 0) + grown
+        if row.deleted:
+            tombstones += 1
+        else:
+            grown += row.hash
         if former is not None or not row.deleted:
-            changed.append(key)
+            changed[key] = None
+    deleted = deletions(rows.values()) if batch.deleted else None
     return Joined(
-        held,
-        rows,
-        new,
-        {key.rpartition(".")[0] for key in new},
-        lanes(sums),
-        deletions(rows.values()) if batch.deleted else None,
-        revived,
-        changed,
-        Replaced(replaced),
-        contended,
+        rows, new, tuple(changed), grown, tombstones, deleted, Replaced(replaced), contended
     )

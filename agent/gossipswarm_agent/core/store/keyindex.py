@@ -5,14 +5,16 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterable, Sequence
 from collections.abc import Set as AbstractSet
-from itertools import chain
+from itertools import chain, filterfalse
 from typing import Final
 
-_INSERT_ONE_BY_ONE: Final = 64
-"""Up to this many new keys are inserted singly; sorting anew pays above."""
+from gossipswarm_agent.core.wire.rows import parents_of
 
-_GONE_SHARE: Final = 0.75
-"""Of the keys in the lists that may be no leaves any more."""
+_ONE_BY_ONE: Final = 64
+"""Up to this many keys are inserted or removed singly; going through all pays above."""
+
+_GONE_FACTOR: Final = 3
+"""Once so many times more leaves went than there are, their prefixes are swept up."""
 
 
 class KeyIndex:
@@ -27,22 +29,12 @@ class KeyIndex:
         self.interior: set[str] = set()
         self._ordered: list[str] = []
         self._new: list[str] = []
-        self._gone: set[str] = set()
-        """Keys in one of the lists that are no leaves any more: skipped, and swept up when they are many."""
+        self._gone = 0
+        """Leaves that went since ``interior`` was exact."""
 
-    def add(self, keys: Sequence[str], parents: AbstractSet[str] | None = None) -> Sequence[str]:
-        """Note leaves that were not there before; the prefixes that became interior by them.
-
-        ``parents``: the keys one step above them, for whoever has them.
-        """
-        if self._gone:
-            self._new += [key for key in keys if key not in self._gone]
-            self._gone.difference_update(keys)
-        else:
-            self._new += keys
-        # An escaped dot makes a prefix that is no key ("a\" of "a\.b"). It is never looked up.
-        if parents is None:
-            parents = {key.rpartition(".")[0] for key in keys}
+    def add(self, keys: Iterable[str], parents: AbstractSet[str]) -> Sequence[str]:
+        """Note leaves that were not there before, and the keys one step above them; the prefixes that became interior."""
+        self._new += keys
         return self._raise(parents)
 
     def _raise(self, parents: AbstractSet[str]) -> Sequence[str]:
@@ -56,15 +48,19 @@ class KeyIndex:
                 prefix = prefix.rpartition(".")[0]
         return risen
 
-    def remove(self, keys: Iterable[str]) -> None:
-        """Note that leaves went."""
-        gone = self._gone
-        gone.update(keys)
-        if len(gone) > _GONE_SHARE * (len(self._ordered) + len(self._new)):
-            self._ordered = [key for key in self._ordered if key not in gone]
-            self._new = [key for key in self._new if key not in gone]
-            self._gone, self.interior = set(), set()
-            self._raise({key.rpartition(".")[0] for key in chain(self._ordered, self._new)})
+    def remove(self, keys: AbstractSet[str]) -> None:
+        """Note that these leaves, which were there, went."""
+        if len(keys) <= _ONE_BY_ONE:
+            ordered = self._in_order()
+            for key in keys:
+                del ordered[bisect_left(ordered, key)]
+        else:
+            self._ordered = list(filterfalse(keys.__contains__, self._ordered))
+            self._new = list(filterfalse(keys.__contains__, self._new))
+        self._gone += len(keys)
+        if self._gone > _GONE_FACTOR * (len(self._ordered) + len(self._new)):
+            self._gone, self.interior = 0, set()
+            self._raise(parents_of(chain(self._ordered, self._new)))
 
     def forget_empty(self, keys: Iterable[str]) -> set[str]:
         """Take those of these keys for interior no more that no leaf lies below; which they are."""
@@ -77,13 +73,11 @@ class KeyIndex:
     def below(self, key: str, after: str = "") -> Sequence[str]:
         """Leaves strictly below ``key`` (``""``: all but the swarm's own), in order, from ``after`` on."""
         if not key:
-            return self._existing(self._span("", "$", after)) + self._existing(
-                self._span("%", "", after)
-            )
+            return self._span("", "$", after) + self._span("%", "", after)
         if key not in self.interior:
             return ()
         # "/" is the character after ".", so this span is exactly what starts with "key.".
-        return self._existing(self._span(key + ".", key + "/", after))
+        return self._span(key + ".", key + "/", after)
 
     def _span(self, start: str, end: str, after: str) -> list[str]:
         ordered = self._in_order()
@@ -92,15 +86,11 @@ class KeyIndex:
             first = max(first, bisect_right(ordered, after))
         return ordered[first : bisect_left(ordered, end) if end else None]
 
-    def _existing(self, keys: list[str]) -> list[str]:
-        gone = self._gone
-        return [key for key in keys if key not in gone] if gone else keys
-
     def _in_order(self) -> list[str]:
         new = self._new
         if new:
             self._new = []
-            if len(new) <= _INSERT_ONE_BY_ONE:
+            if len(new) <= _ONE_BY_ONE:
                 for key in new:
                     insort(self._ordered, key)
             else:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from operator import attrgetter
 from typing import Any, Final
 
 import msgspec
@@ -18,11 +19,11 @@ from gossipswarm_agent.core.events import Mutation, SetOrder
 from gossipswarm_agent.core.results import SetChanges
 from gossipswarm_agent.core.store import flags, owned_sets, schemas, tokens
 from gossipswarm_agent.core.store.claims import BELOW
-from gossipswarm_agent.core.store.reading import Reader, Summary
+from gossipswarm_agent.core.store.reading import Reader, Summary, etag_of
 from gossipswarm_agent.core.store.resolution import EMPTY_OBJECT, Policies, decode_value
 from gossipswarm_agent.core.store.store import Store, has_value
-from gossipswarm_agent.core.wire.batch import MAX_ROWS, MAX_VALUE_BYTES, NIL, size_of
-from gossipswarm_agent.core.wire.rows import Note, Row, hash_of
+from gossipswarm_agent.core.wire.batch import MAX_ROWS, MAX_VALUE_BYTES, NIL
+from gossipswarm_agent.core.wire.rows import NO_CONTEXT, Note, Row, hash_of
 
 MAX_WRITE_BYTES: Final = 16 << 20
 """Values of one write together: it travels as one message."""
@@ -31,6 +32,8 @@ MAX_NESTING: Final = 64
 _INTEGERS: Final = range(-(1 << 63), 1 << 64)
 
 _encode: Final = msgspec.msgpack.Encoder().encode
+_is_deleted: Final = attrgetter("deleted")
+_version_of: Final = attrgetter("version")
 
 
 class Overlay:
@@ -55,10 +58,10 @@ class Overlay:
         row = self._planned.get(key)
         if row is not None:
             return (row,)
-        rows = self._store.rows(key)
-        if not rows and key in self._store.collected:
-            return (self._store.collected[key],)
-        return rows
+        store = self._store
+        if key in store.leaves:
+            return store.rows(key)
+        return (store.collected[key],) if key in store.collected else ()
 
     def below(self, key: str, after: str = "") -> Sequence[str]:
         """Leaves strictly below a key, in order."""
@@ -71,7 +74,7 @@ class Overlay:
 
     def has_below(self, key: str) -> bool:
         """Whether there may be leaves below a key; costs next to nothing."""
-        return key in self._interior or self._store.has_below(key)
+        return key in self._interior or key in self._store.index.interior
 
     def claims(self, owner: str) -> Collection[str]:
         """Leaves that may name this owner."""
@@ -80,16 +83,17 @@ class Overlay:
 
     def put(self, row: Row) -> None:
         """Plan a row."""
-        former = self._planned.get(row.key)
-        self._undo.append((row.key, former))
-        self._planned[row.key] = row
-        risen = (
-            [] if former else [key for key in paths.ancestors(row.key) if key not in self._interior]
-        )
-        self._interior.update(risen)
-        if self.has_below(row.key):
-            risen.append(row.key)
-        self._overlaps.update(key for key in risen if has_value(self.rows(key)))
+        key = row.key
+        self._undo.append((key, self._planned.get(key)))
+        self._planned[key] = row
+        if self.has_below(key) and has_value((row,)):
+            self._overlaps.add(key)
+        for above in paths.ancestors(key):
+            if above in self._interior:
+                break  # and so is all above it
+            self._interior.add(above)
+            if (rows := self.rows(above)) and has_value(rows):
+                self._overlaps.add(above)
 
     def begin(self) -> None:
         """``undo`` goes back to here."""
@@ -140,6 +144,12 @@ class Plan:
 
     def summary(self, key: str) -> Summary:
         """Version and etag of a key as planned so far."""
+        overlay = self._overlay
+        rows = overlay.rows(key)
+        if len(rows) == 1 and not (rows[0].deleted or overlay.has_below(key) or overlay.overlaps):
+            return Summary(
+                rows[0].version, etag_of(rows[0].hash)
+            )  # one value, as most writes leave
         return self._reader.summary(key)
 
     def add(
@@ -218,7 +228,7 @@ class Plan:
         rows = self.rows[self._start :]
         if self._overlay.has_below(schemas.SCHEMAS):
             self._check_schemas(rows, within)
-        flags.check(self._reader, (row.key for row in rows))
+        flags.check(self._reader, [row.key for row in rows])
 
     def _refuse_beyond(self, within: Sequence[str], key: str) -> None:
         """Raises NotPermitted if the mutation in hand changes, or tells of, what lies elsewhere: a value above its key,
@@ -298,15 +308,13 @@ class Plan:
             self._set(leaf, value)
 
     def _delete(self, key: str) -> None:
-        for leaf in [*self._below(key), key]:
-            if self._stored_live(leaf):
-                self._draft[leaf] = None
-            else:
-                self._draft.pop(leaf, None)
+        for leaf in self._below(key):
+            self._delete_leaf(leaf)
+        self._delete_leaf(key)
 
     def _set(self, key: str, value: Any) -> None:
         encoded = encode_value(key, value)
-        self._bytes += size_of(encoded)
+        self._bytes += len(encoded)
         if self._bytes > MAX_WRITE_BYTES:
             raise WriteRefused(
                 413, "write-too-large", f"the values of one call have over {MAX_WRITE_BYTES} bytes"
@@ -320,7 +328,8 @@ class Plan:
     def _open_above(self, key: str) -> None:
         # The shortest first: what comes out of it may lie above ``key`` as well.
         for above in reversed(paths.ancestors(key)):
-            self._open(above)
+            if self._draft or self._overlay.rows(above):
+                self._open(above)
 
     def _open(self, key: str) -> None:
         """Make way for leaves below ``key``: a value there goes, but the members of an object that was stored
@@ -348,10 +357,10 @@ class Plan:
         return self._stored_live(key)
 
     def _stored_live(self, key: str) -> bool:
-        return any(not row.deleted for row in self._overlay.rows(key))
+        return not all(map(_is_deleted, self._overlay.rows(key)))
 
-    def _below(self, key: str) -> list[str]:
-        stored = list(self._overlay.below(key))
+    def _below(self, key: str) -> Sequence[str]:
+        stored = self._overlay.below(key) if self._overlay.has_below(key) else ()
         if key not in self._above_draft:
             return stored
         start = key + "."
@@ -388,8 +397,8 @@ class Plan:
             origin,
             sequence,
             clock,
-            _context(seen),
-            1 + max((row.version for row in seen), default=0),
+            _context(seen) if seen else NO_CONTEXT,
+            1 + max(map(_version_of, seen)) if seen else 1,
             value is None,
             hash_of(key, origin, sequence),
             note,
@@ -422,7 +431,7 @@ def encode_value(key: str, value: Any) -> msgspec.Raw:
         encoded = msgspec.Raw(_encode(value))
     except (TypeError, ValueError, OverflowError) as error:
         raise _invalid(key, str(error)) from None
-    if size_of(encoded) > MAX_VALUE_BYTES:
+    if len(encoded) > MAX_VALUE_BYTES:
         raise WriteRefused(
             413, "value-too-large", f"the value of {key} has over {MAX_VALUE_BYTES} bytes"
         )

@@ -15,10 +15,9 @@ import msgspec
 
 from gossipswarm_agent.core import clock, paths
 from gossipswarm_agent.core.results import Change, Reading
-from gossipswarm_agent.core.store.hashtree import MASK
 from gossipswarm_agent.core.store.resolution import EMPTY_OBJECT, Policies
 from gossipswarm_agent.core.store.versions import agent_of
-from gossipswarm_agent.core.wire.rows import Row
+from gossipswarm_agent.core.wire.rows import MASK, Row
 
 
 class Leaves(Protocol):
@@ -39,11 +38,16 @@ Contests: TypeAlias = dict[str, bool | None]
 """Overlaps that were decided while something is read: whether the value won."""
 
 
-class Summary(NamedTuple):
+class Summary(msgspec.Struct, frozen=True, gc=False):
     """State of a key without its value. ``etag`` is empty where nothing is visible."""
 
     version: int
     etag: str
+
+
+def etag_of(total: int) -> str:
+    """The etag of rows whose hashes add up to this."""
+    return f"{total & MASK:016x}"
 
 
 class _Subtree(NamedTuple):
@@ -223,7 +227,7 @@ class Reader:
 
     def _etag(self, visible: list[tuple[str, tuple[Row, ...]]]) -> str:
         total = sum(row.hash for _, rows in visible for row in self.policies.visible(rows))
-        return f"{total & MASK:016x}"
+        return etag_of(total)
 
     def _is_live(self, rows: tuple[Row, ...]) -> bool:
         return bool(rows) and not self.policies.winner(rows).deleted

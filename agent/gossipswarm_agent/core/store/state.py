@@ -33,14 +33,13 @@ from gossipswarm_agent.core.store.group import Group
 from gossipswarm_agent.core.store.mutation import Plan
 from gossipswarm_agent.core.store.reading import Contests, Reader
 from gossipswarm_agent.core.store.resolution import Policies
-from gossipswarm_agent.core.store.store import Store, dot_of
+from gossipswarm_agent.core.store.store import Store
 from gossipswarm_agent.core.store.tombstones import Tombstones
 from gossipswarm_agent.core.store.versions import VersionVector
 from gossipswarm_agent.core.wire.batch import (
     from_rows,
     merge,
     pack,
-    rows_within,
     take,
 )
 from gossipswarm_agent.core.wire.messages import (
@@ -52,7 +51,7 @@ from gossipswarm_agent.core.wire.messages import (
     decode,
     encode,
 )
-from gossipswarm_agent.core.wire.rows import Batch, Ranges, bucket_of
+from gossipswarm_agent.core.wire.rows import MASK, Batch, Ranges, bucket_of, dot_of
 
 
 class State:
@@ -117,7 +116,7 @@ class State:
         if not self.vector.follow(batch):
             fresh = self.vector.add_all(batch.runs)
             if fresh is not None:
-                batch = take(batch, rows_within(batch.runs, fresh))
+                batch = take(batch, fresh)
             if not batch.keys:
                 return Applied()
         self.clock.observe(batch.newest)
@@ -148,7 +147,7 @@ class State:
         new = [found] if applied.batch is None else [applied.batch, found]
         return Applied(
             merge(new, batch.sender),
-            [*applied.changed, *changed],
+            tuple(dict.fromkeys((*applied.changed, *changed))),
             [*applied.conflicts, *conflicts],
         )
 
@@ -189,11 +188,11 @@ class State:
     @property
     def state_hash(self) -> int:
         """Order-independent hash of the current rows, 64 bits."""
-        return self._store.hashes.root
+        return self._store.hash & MASK
 
     def bucket_hashes(self) -> list[int]:
         """Hash of the current rows of each of 256 buckets, by key."""
-        return self._store.hashes.buckets
+        return self._store.bucket_hashes()
 
     def bucket_rows(self, buckets: Collection[int], limit_bytes: int) -> Iterator[Batch]:
         """The rows of these buckets, and of the writes they belong to, in batches of about ``limit_bytes``."""
@@ -284,14 +283,14 @@ class State:
     def leaf_count(self) -> int:
         """Leaves that are not deleted."""
         store, winner = self._store, self.reader.policies.winner
-        undecided = store.tombstones & store.siblings.keys()
-        alive = sum(1 for key in undecided if not winner(store.rows(key)).deleted)
-        return len(store.leaves) - len(store.tombstones) + alive
+        undecided = (rows for rows in store.siblings.values() if any(row.deleted for row in rows))
+        alive = sum(not winner(rows).deleted for rows in undecided)
+        return len(store.leaves) - store.tombstones + alive
 
     @property
     def tombstone_count(self) -> int:
         """Leaves with a deletion that is kept for those who do not know of it yet."""
-        return len(self._store.tombstones)
+        return self._store.tombstones
 
     # --- the journal ------------------------------------------------------------------------------
 

@@ -17,12 +17,21 @@ import msgspec
 from gossipswarm_agent.core import paths
 from gossipswarm_agent.core.store.claims import OWNERS, Claims
 from gossipswarm_agent.core.store.dotindex import DotIndex
-from gossipswarm_agent.core.store.hashtree import HashTree
 from gossipswarm_agent.core.store.history import History, Replaced, age_of, without
 from gossipswarm_agent.core.store.joining import Deletions, Held, deletions, join
 from gossipswarm_agent.core.store.keyindex import KeyIndex
 from gossipswarm_agent.core.store.resolution import EMPTY_OBJECT
-from gossipswarm_agent.core.wire.rows import Batch, Dot, Ranges, Row
+from gossipswarm_agent.core.wire.rows import (
+    BUCKETS,
+    MASK,
+    Batch,
+    Dot,
+    Ranges,
+    Row,
+    bucket_of,
+    dot_of,
+    parents_of,
+)
 
 COLLECTED_LIMIT: Final = 4096
 """Collected tombstones that are remembered at least, with what they deleted: the latest, and never half of a write."""
@@ -49,8 +58,8 @@ class Store:
         """Leaf to its current row (one of them, where there are several)."""
         self.siblings: dict[str, tuple[Row, ...]] = {}
         """Leaf to all its current rows, where writes were concurrent."""
-        self.tombstones: set[str] = set()
-        """Leaves with a deletion among their current rows."""
+        self.tombstones = 0
+        """Number of leaves with a deletion among their current rows."""
         self.deletions: list[Deletions] = []
         """Where that is the only row, by when they came: what is to be collected once everybody has it. Some of their leaves may be
         in use again."""
@@ -67,9 +76,9 @@ class Store:
         """Tombstones in them."""
         self.history = History()
         self.index = KeyIndex()
-        self.hashes = HashTree()
-        """A deletion counts only beside a concurrent write: agents collect the others at different moments, and
-        are not different for that."""
+        self.hash = 0
+        """Sum of the hashes of the current rows. A deletion counts only beside a concurrent write: agents collect the
+        others at different moments, and are not different for that."""
         self._dots = DotIndex(self.remembered)
         self._claims = Claims(lambda: (row for key in self.below(OWNERS) for row in self.rows(key)))
 
@@ -93,6 +102,14 @@ class Store:
         if not siblings:
             return list(self.leaves.values())
         return [row for key, one in self.leaves.items() for row in siblings.get(key, (one,))]
+
+    def bucket_hashes(self) -> list[int]:
+        """The hash by groups of keys, for two agents that differ and want to know where. A look at every leaf."""
+        sums = [0] * BUCKETS
+        for row in self.all_rows():
+            if not row.deleted or row.key in self.siblings:
+                sums[bucket_of(row.key)] += row.hash
+        return [each & MASK for each in sums]
 
     def remembered(self) -> list[Row]:
         """Every row there is: the current ones, the former ones, and tombstones that were collected."""
@@ -130,10 +147,6 @@ class Store:
         """Leaves strictly below ``key``, in order, from ``after`` on."""
         return self.index.below(key, after)
 
-    def has_below(self, key: str) -> bool:
-        """Whether there may be leaves below ``key``."""
-        return key in self.index.interior
-
     def claims(self, owner: str) -> Collection[str]:
         """See ``Claims.of``."""
         return self._claims.of(owner)
@@ -146,23 +159,27 @@ class Store:
         risen: list[str] = []
         if self.collected and not self.collected.keys().isdisjoint(keys):
             risen += self._restore(self.collected.keys() & keys)
-        held: list[Held] = list(map(self.leaves.get, keys))
-        if siblings and not siblings.keys().isdisjoint(keys):
-            held = [siblings.get(key, row) for key, row in zip(keys, held, strict=True)]
+        held: list[Held] = []
+        if not self.leaves.keys().isdisjoint(keys):
+            held += map(self.leaves.get, keys)
+            if siblings and not siblings.keys().isdisjoint(keys):
+                held = list(map(siblings.get, keys, held))
         joined = join(batch, held)
         self.leaves.update(joined.rows)
-        self.hashes.add(joined.hashes)
-        self.tombstones.difference_update(joined.revived)
+        self.hash += joined.hash
+        self.tombstones += joined.tombstones
         if joined.deleted is not None:
-            self.tombstones.update(joined.deleted.rows)
             self._note_deletions(joined.deleted)
         self.history.add(joined.replaced)
         if joined.new:
-            risen += self.index.add(joined.new, joined.parents)
+            risen += self.index.add(joined.new, batch.parents)
         outcome = Outcome(joined.changed, {}, set())
         for row in joined.contended:
             self._join(row, outcome)
-        if risen or self.overlaps or not self.index.interior.isdisjoint(keys):
+        interior = self.index.interior
+        # Between two sets, the smaller one is gone through.
+        touched = set(keys) if joined.contended else joined.rows.keys()
+        if risen or self.overlaps or not touched.isdisjoint(interior):
             self._note_overlaps(keys, risen, outcome)
         self._dots.note(batch)
         self._claims.note(batch)
@@ -183,36 +200,39 @@ class Store:
 
     def _change(self, key: str, before: tuple[Row, ...], after: tuple[Row, ...]) -> None:
         """The current rows of a leaf become others."""
-        for row in counted(before):
-            self.hashes.remove(row)
-        for row in counted(after):
-            self.hashes.insert(row)
+        for rows, sign in (before, -1), (after, 1):
+            self.hash += sign * sum(row.hash for row in counted(rows))
+            self.tombstones += sign * any(row.deleted for row in rows)
         self.siblings.pop(key, None)
-        self.tombstones.discard(key)
         if not after:
             del self.leaves[key]
             self.overlaps.discard(key)
-            self.index.remove((key,))
+            self.index.remove({key})
             return
         self.leaves[key] = after[-1]
         if len(after) > 1:
             self.siblings[key] = after
-        if any(row.deleted for row in after):
-            self.tombstones.add(key)
-            if len(after) == 1:
-                self._note_deletions(deletions(after))
+        elif after[0].deleted:
+            self._note_deletions(deletions(after))
 
     def _note_deletions(self, new: Deletions) -> None:
         self.deletions.append(new)
         self._deletions_size += len(new.rows)
-        if self._deletions_size > _SPARE + 2 * len(self.tombstones):
-            alone = self.tombstones - self.siblings.keys()
-            self.deletions = [deletions(map(self.leaves.__getitem__, alone))]
+        if self._deletions_size > _SPARE + 2 * self.tombstones:
+            alone = self._still_deleted(self.deletions)
+            self.deletions = [deletions(alone.values())]
             self._deletions_size = len(alone)
+
+    def _still_deleted(self, noted: Iterable[Deletions]) -> dict[str, Row]:
+        """Those of these tombstones that are all that their leaves hold."""
+        rows = _unchanged(noted, self.leaves)
+        if self.siblings.keys().isdisjoint(rows.keys()):
+            return rows
+        return {key: row for key, row in rows.items() if key not in self.siblings}
 
     def _note_overlaps(self, keys: Sequence[str], risen: Iterable[str], outcome: Outcome) -> None:
         interior, leaves, overlaps = self.index.interior, self.leaves, self.overlaps
-        for key in [*risen, *(key for key in keys if key in interior)]:
+        for key in [*risen, *filter(interior.__contains__, keys)]:
             if key not in leaves:
                 continue
             if has_value(self.rows(key)):
@@ -221,7 +241,7 @@ class Store:
             else:
                 overlaps.discard(key)
         if overlaps:
-            parents = {key.rpartition(".")[0] for key in keys}
+            parents = parents_of(keys)
             above = parents.union(*map(paths.ancestors, parents))
             outcome.overlapped |= above & overlaps
 
@@ -245,12 +265,7 @@ class Store:
         size = sum(len(each.rows) for each in ripe)
         self.deletions = waiting
         self._deletions_size -= size
-        gone: dict[str, Row] = {}
-        for each in ripe:
-            gone.update(each.rows)
-        gone = self._unchanged(gone, self.leaves)
-        if not self.siblings.keys().isdisjoint(gone):
-            gone = {key: row for key, row in gone.items() if key not in self.siblings}
+        gone = self._still_deleted(ripe)
         if not gone:
             return []
         self._take_out(gone)
@@ -261,39 +276,41 @@ class Store:
 
     def _take_out(self, gone: dict[str, Row]) -> None:
         self.collected.update(gone)
-        self.tombstones.difference_update(gone)
+        self.tombstones -= len(gone)
         self.leaves = without(self.leaves, gone)
-        self.index.remove(gone)
+        self.index.remove(gone.keys())
         if self.overlaps:
             self.overlaps.difference_update(gone)
             self.overlaps -= self.index.forget_empty(self.overlaps)
 
     def _forget_collected(self) -> None:
         collections = self._collections
-        oldest: dict[str, Row] = {}
+        oldest: list[Deletions] = []
         while collections and self._collections_size - len(collections[0].rows) >= COLLECTED_LIMIT:
-            forgotten = collections.popleft().rows
-            self._collections_size -= len(forgotten)
-            oldest.update(forgotten)
-        if gone := self._unchanged(oldest, self.collected):
+            oldest.append(collections.popleft())
+            self._collections_size -= len(oldest[-1].rows)
+        if gone := _unchanged(oldest, self.collected):
             self.collected = without(self.collected, gone)
             self.history.forget(gone)
             self._dots.begin_anew()
-
-    @staticmethod
-    def _unchanged(rows: dict[str, Row], among: dict[str, Row]) -> dict[str, Row]:
-        """Those of these rows that their leaves still have."""
-        if list(map(among.get, rows)) == list(rows.values()):
-            return rows
-        return {key: row for key, row in rows.items() if among.get(key) == row}
 
     def _restore(self, keys: Collection[str]) -> Sequence[str]:
         """Take collected tombstones back, as somebody writes to their leaves; the prefixes that became interior."""
         rows = {key: self.collected.pop(key) for key in keys}
         self.leaves.update(rows)
-        self.tombstones.update(keys)
+        self.tombstones += len(rows)
         self._note_deletions(deletions(rows.values()))
-        return self.index.add(list(keys))
+        return self.index.add(keys, parents_of(keys))
+
+
+def _unchanged(noted: Iterable[Deletions], among: dict[str, Row]) -> dict[str, Row]:
+    """Those of these tombstones that their leaves still have."""
+    rows: dict[str, Row] = {}
+    for each in noted:
+        rows.update(each.rows)
+    if rows.items() <= among.items():
+        return rows
+    return {key: row for key, row in rows.items() if among.get(key) == row}
 
 
 def has_value(rows: Iterable[Row]) -> bool:
@@ -304,8 +321,3 @@ def has_value(rows: Iterable[Row]) -> bool:
 def counted(rows: Sequence[Row]) -> Sequence[Row]:
     """Those of the current rows of a leaf that are in the hashes."""
     return rows if len(rows) > 1 else [row for row in rows if not row.deleted]
-
-
-def dot_of(row: Row) -> Dot:
-    """Sorts rows so that runs come out long."""
-    return (row.origin, row.sequence)

@@ -18,10 +18,10 @@ class Tombstones:
 
     def collect(self, floor: Mapping[str, int]) -> int:
         """Collect what the floor allows; how many leaves were deleted then."""
-        before = len(self._store.tombstones)
+        before = self._store.tombstones
         for each in self._store.collect(floor):
             self.note(each.last.items())
-        return before - len(self._store.tombstones)
+        return before - self._store.tombstones
 
     def waiting(self) -> dict[str, int]:
         """Origin to the last of its tombstones that only the floor keeps."""

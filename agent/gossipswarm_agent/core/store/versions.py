@@ -8,9 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gossipswarm_agent.core.wire.rows import Batch, Ranges, Run, salt_of
-
-_MASK = (1 << 64) - 1
+from gossipswarm_agent.core.wire.rows import MASK, Batch, Ranges, Run, salt_of
 
 
 def agent_of(origin: str) -> str:
@@ -28,34 +26,25 @@ def parse_dot(text: str) -> tuple[str, int]:
 class VersionVector:
     """What was seen, and an order-independent 64-bit hash of its contiguous part."""
 
-    __slots__ = ("_hash", "_hashes", "_stale", "ahead", "seen")
+    __slots__ = ("_hash", "ahead", "seen")
 
     def __init__(self, seen: dict[str, int] | None = None) -> None:
         self.seen: dict[str, int] = {}
         """Origin to the last sequence of the contiguous part."""
         self.ahead: Ranges = {}
         """What was seen above a gap."""
-        self._hash = 0
-        self._hashes: dict[str, int] = {}
-        """Origin to what it contributes to the hash."""
-        self._stale: set[str] = set()
-        """Origins whose contribution is out of date: asking for the hash is rarer than adding."""
+        self._hash: int | None = None
+        """None = out of date: asking for the hash is rarer than adding."""
         for origin, last in (seen or {}).items():
             self.add(origin, 1, last)
 
     @property
     def hash(self) -> int:
         """Hash of the contiguous part."""
-        if self._stale:
-            hashes = self._hashes
-            for origin in self._stale:
-                last = self.seen.get(origin, 0)
-                # Tuples of integers hash alike in every process, and in C.
-                contribution = hash((salt_of(origin), last)) if last else 0
-                self._hash += contribution - hashes.get(origin, 0)
-                hashes[origin] = contribution
-            self._stale.clear()
-            self._hash &= _MASK
+        if self._hash is None:
+            # Tuples of integers hash alike in every process, and in C.
+            salted = zip(map(salt_of, self.seen), self.seen.values(), strict=True)
+            self._hash = sum(map(hash, salted)) & MASK
         return self._hash
 
     @property
@@ -87,7 +76,7 @@ class VersionVector:
         if self.ahead and not self.ahead.keys().isdisjoint(before):
             return False
         self.seen.update(batch.last)
-        self._stale.update(before)
+        self._hash = None
         return True
 
     def add_all(self, runs: Sequence[Run]) -> Ranges | None:
@@ -96,32 +85,22 @@ class VersionVector:
         Returns:
             None if all of them were new, as is the rule; otherwise those that were.
         """
-        seen, ahead, stale = self.seen, self.ahead, self._stale
-        for index, (origin, first, dots, _) in enumerate(runs):
-            if seen.get(origin, 0) != first - 1 or origin in ahead:
-                return self._add_each(runs, index)
-            seen[origin] = first + dots - 1
-            stale.add(origin)
-        return None
-
-    def _add_each(self, runs: Sequence[Run], start: int) -> Ranges | None:
-        """Like ``add_all``, where the runs before ``start`` were new and are added already."""
         fresh: Ranges = {}
-        for origin, first, dots, _ in runs[:start]:
-            fresh.setdefault(origin, []).append((first, first + dots - 1))
         whole = True
-        for origin, first, dots, _ in runs[start:]:
-            span = (first, first + dots - 1)
-            added = self.add(origin, *span)
+        for origin, first, dots, _ in runs:
+            last = first + dots - 1
+            added = self.add(origin, first, last)
+            whole = whole and added == [(first, last)]
             fresh.setdefault(origin, []).extend(added)
-            whole = whole and added == [span]
         return None if whole else fresh
 
     def add(self, origin: str, first: int, last: int) -> list[tuple[int, int]]:
         """Mark ``first..last`` as seen; the ranges of it that were not seen before."""
         top = self.seen.get(origin, 0)
+        if last <= top:
+            return []
         if first == top + 1 and origin not in self.ahead:
-            self._raise(origin, last)
+            self.seen[origin], self._hash = last, None
             return [(first, last)]
         return self._add_spans(origin, [(first, last)])
 
@@ -142,16 +121,12 @@ class VersionVector:
             return []
         ranges = _join(sorted([*known, *fresh]))
         if ranges[0][0] == top + 1:
-            self._raise(origin, ranges.pop(0)[1])
+            self.seen[origin], self._hash = ranges.pop(0)[1], None
         if ranges:
             self.ahead[origin] = ranges
         else:
             self.ahead.pop(origin, None)
         return fresh
-
-    def _raise(self, origin: str, last: int) -> None:
-        self.seen[origin] = last
-        self._stale.add(origin)
 
     def unseen(self, origin: str, first: int, last: int) -> list[tuple[int, int]]:
         """The ranges of ``first..last`` that were not seen yet."""
@@ -180,9 +155,9 @@ class VersionVector:
     def truncate(self, origin: str, last: int) -> None:
         """Forget everything of this origin above ``last``."""
         self.ahead.pop(origin, None)
-        self._stale.add(origin)
-        if last:
-            self.seen[origin] = min(last, self.seen.get(origin, 0))
+        self._hash = None
+        if kept := min(last, self.seen.get(origin, 0)):
+            self.seen[origin] = kept
         else:
             self.seen.pop(origin, None)
 

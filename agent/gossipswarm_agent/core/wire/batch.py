@@ -12,15 +12,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
-from itertools import pairwise
-from typing import Final
+from itertools import groupby, pairwise
+from math import ceil
+from typing import Final, TypeVar
 
 import msgspec
 
 from gossipswarm_agent.core import paths
 from gossipswarm_agent.core.errors import InvalidKey
 from gossipswarm_agent.core.wire.messages import UNREADABLE, decode, encode
-from gossipswarm_agent.core.wire.rows import Batch, Dot, Ranges, Row, Run, expand
+from gossipswarm_agent.core.wire.rows import Batch, Dot, Ranges, Row, Run, dot_of, expand
 
 MAX_ROWS: Final = 1 << 16
 """Rows of one batch."""
@@ -36,33 +37,23 @@ NIL: Final = msgspec.Raw(b"\xc0")
 _ROW_OVERHEAD: Final = 24
 """Encoded bytes of a row beside its key, value and context, at most: two headers, the clock, its share of runs."""
 _BATCH_OVERHEAD: Final = 320
+_FILL: Final = 0.88
+"""Of a datagram that a part is meant to take: rows differ in size, and each part names its sender and origins."""
+_MOST_PARTS: Final = 16
+"""Into which a batch is cut at once; those that are too large are cut again."""
 _LONGEST_FLAT_KEY: Final = 2 * paths.MAX_DEPTH
 """A key with more segments than allowed is longer than this."""
 
 _CONTROL_CHARACTERS: Final = bytes(range(32))
 
-
-def size_of(value: msgspec.Raw) -> int:
-    """Encoded bytes of a value."""
-    return memoryview(value).nbytes
+_Cell = TypeVar("_Cell")
 
 
-def row_count(runs: Iterable[Run]) -> int:
-    """Rows that these runs stand for."""
-    return sum(dots * rows for _, _, dots, rows in runs)
-
-
-def contract(origins: Sequence[str], sequences: Sequence[int]) -> list[Run]:
-    """The inverse of ``expand``; rows of one dot stand together."""
+def runs_of(rows: Iterable[Row]) -> list[Run]:
+    """The dots of these rows, the inverse of ``expand``; rows of one dot stand together."""
     runs: list[Run] = []
-    index, count = 0, len(origins)
-    while index < count:
-        origin, sequence = origins[index], sequences[index]
-        end = index + 1
-        while end < count and sequences[end] == sequence and origins[end] == origin:
-            end += 1
-        append_run(runs, (origin, sequence, 1, end - index))
-        index = end
+    for (origin, sequence), same in groupby(rows, dot_of):
+        append_run(runs, (origin, sequence, 1, len(list(same))))
     return runs
 
 
@@ -88,40 +79,78 @@ def ranges_of(runs: Iterable[Run]) -> Ranges:
     return ranges
 
 
-def rows_within(runs: Iterable[Run], ranges: Ranges) -> list[int]:
-    """Indexes of the rows whose dots are in these ranges."""
-    indexes: list[int] = []
+def within(runs: Iterable[Run], ranges: Ranges) -> tuple[list[Run], list[slice]]:
+    """The parts of these runs whose dots are in the ranges, and where their rows stand."""
+    kept: list[Run] = []
+    edges: list[int] = []
     start = 0
     for origin, first, dots, rows in runs:
+        after = first + dots
         for low, high in ranges.get(origin, ()):
-            begin, end = max(low, first), min(high, first + dots - 1)
-            if begin <= end:
-                indexes += range(start + (begin - first) * rows, start + (end + 1 - first) * rows)
+            begin, end = max(first, low), high + 1 if high < after else after
+            if begin < end:
+                kept.append((origin, begin, end - begin, rows))
+                index = start + (begin - first) * rows
+                if edges and edges[-1] == index:
+                    edges.pop()
+                else:
+                    edges.append(index)
+                edges.append(index + (end - begin) * rows)
         start += dots * rows
-    return indexes
+    return kept, list(map(slice, edges[::2], edges[1::2]))
 
 
-def take(batch: Batch, indexes: Iterable[int]) -> Batch:
-    """A batch of only these rows, given in ascending order."""
-    rows = [batch.rows[index] for index in indexes]
-    kept = {row.dot for row in rows} if batch.traced else ()
-    return from_rows(rows, batch.sender, [dot for dot in batch.traced if dot in kept])
+def cut(column: Sequence[_Cell], slices: Iterable[slice]) -> list[_Cell]:
+    """These slices of a column, one after the other."""
+    cells: list[_Cell] = []
+    for each in slices:
+        cells += column[each]
+    return cells
+
+
+def take(batch: Batch, ranges: Ranges) -> Batch:
+    """A batch of only these writes. It shares its rows with the whole."""
+    runs, slices = within(batch.runs, ranges)
+    part = _part(batch, runs, slices)
+    if runs:
+        part.__dict__.update(rows=cut(batch.rows, slices), parents=batch.parents)
+    return part
+
+
+def _part(batch: Batch, runs: list[Run], slices: Sequence[slice]) -> Batch:
+    keys, values = cut(batch.keys, slices), cut(batch.values, slices)
+    part = Batch(batch.sender, runs, keys, values, cut(batch.clocks, slices))
+    if batch.contexts or batch.versions or batch.deleted:
+        deleted = frozenset(batch.deleted)
+        for new, old in enumerate(cut(range(len(batch.keys)), slices)):
+            if old in batch.contexts:
+                part.contexts[new] = batch.contexts[old]
+            if old in batch.versions:
+                part.versions[new] = batch.versions[old]
+            if old in deleted:
+                part.deleted.append(new)
+    if batch.traced or batch.notes:
+        dots = set(zip(*expand(runs), strict=True))
+        part.traced.extend(dot for dot in batch.traced if dot in dots)
+        part.notes.update(each for each in batch.notes.items() if each[0] in dots)
+    return part
 
 
 def from_rows(rows: Sequence[Row], sender: str, traced: Iterable[Dot] = ()) -> Batch:
     """A batch of these rows; those of one dot stand together."""
-    batch = Batch(
-        sender,
-        contract([row.origin for row in rows], [row.sequence for row in rows]),
-        [row.key for row in rows],
-        [row.value for row in rows],
-        [row.clock for row in rows],
-        {index: row.context for index, row in enumerate(rows) if row.context},
-        {index: row.version for index, row in enumerate(rows) if row.version != 1},
-        [index for index, row in enumerate(rows) if row.deleted],
-        list(traced),
-        {row.dot: row.note for row in rows if row.note is not None},
-    )
+    batch = Batch(sender, runs_of(rows), [], [], [], traced=list(traced))
+    for index, row in enumerate(rows):
+        batch.keys.append(row.key)
+        batch.values.append(row.value)
+        batch.clocks.append(row.clock)
+        if row.context:
+            batch.contexts[index] = row.context
+        if row.version != 1:
+            batch.versions[index] = row.version
+        if row.deleted:
+            batch.deleted.append(index)
+        if row.note is not None:
+            batch.notes[row.dot] = row.note
     batch.__dict__["rows"] = rows  # they need not be made again
     return batch
 
@@ -147,7 +176,7 @@ def pack(rows: Iterable[Row], limit_bytes: int) -> Iterator[Batch]:
 
 
 def _row_bytes(row: Row) -> int:
-    size = _ROW_OVERHEAD + 3 * len(row.key) // 2 + size_of(row.value)
+    size = _ROW_OVERHEAD + 3 * len(row.key) // 2 + len(row.value)
     if row.note is not None:
         size += len(row.origin) + 3 * len(row.note.author + row.note.message) // 2
     return size + sum(len(origin) + 12 for origin in row.context) if row.context else size
@@ -156,28 +185,28 @@ def _row_bytes(row: Row) -> int:
 def split(batch: Batch, limit_bytes: int) -> list[bytes]:
     """The batch encoded, in parts of at most ``limit_bytes``; only a dot that alone is larger makes a larger part."""
     whole = encode(batch)
-    if len(whole) <= limit_bytes:
+    if len(whole) <= limit_bytes or batch.writes == 1:
         return [whole]
-    dots = sum(dots for _, _, dots, _ in batch.runs)
-    if dots == 1:
-        return [whole]
-    middle = _middle(batch.runs)
-    count = len(batch.keys)
-    left, right = take(batch, range(middle)), take(batch, range(middle, count))
-    return [*split(left, limit_bytes), *split(right, limit_bytes)]
+    parts = min(_MOST_PARTS, ceil(len(whole) / (_FILL * limit_bytes)))
+    return [
+        body
+        for part in _in_parts(batch, ceil(batch.writes / parts))
+        for body in split(part, limit_bytes)
+    ]
 
 
-def _middle(runs: Sequence[Run]) -> int:
-    """Index of the first row of a dot near the middle, neither the first nor past the end."""
-    half, index = row_count(runs) // 2, 0
-    last_start = 0
-    for _, _, dots, rows in runs:
-        for _ in range(dots):
-            if index and index >= half:
-                return index
-            last_start = index
-            index += rows
-    return last_start
+def _in_parts(batch: Batch, writes: int) -> Iterator[Batch]:
+    """Parts of so many writes each, and the rest."""
+    runs: list[Run] = []
+    room, start, end = writes, 0, 0
+    for origin, first, dots, rows in batch.runs:
+        while dots:
+            taken = min(room, dots)
+            runs.append((origin, first, taken, rows))
+            first, dots, room, end = first + taken, dots - taken, room - taken, end + taken * rows
+            if not room or end == len(batch.keys):
+                yield _part(batch, runs, [slice(start, end)])
+                runs, room, start = [], writes, end
 
 
 def merge(batches: Sequence[Batch], sender: str) -> Batch:
@@ -222,11 +251,7 @@ def validate(batch: Batch) -> None:
         raise ValueError("columns of different lengths")
     _validate_runs(batch.runs, count)
     _validate_keys(batch.keys)
-    # The sum of all is cheap to know and mostly below the limit of one.
-    if (
-        len(b"".join(batch.values)) > MAX_VALUE_BYTES
-        and max(map(size_of, batch.values)) > MAX_VALUE_BYTES
-    ):
+    if max(map(len, batch.values)) > MAX_VALUE_BYTES:
         raise ValueError(f"a value has over {MAX_VALUE_BYTES} bytes")
     if min(batch.clocks) < 0 or max(batch.clocks) > MAX_CLOCK:
         raise ValueError("a clock is out of range")

@@ -6,7 +6,9 @@ relay pays for a datagram and nothing else.
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
+
+import msgspec
 
 from gossipswarm_agent.core.wire.messages import Message
 
@@ -33,7 +35,7 @@ class Frame:
         """Somebody has found that a batch in it makes sense."""
 
 
-class Inbound(NamedTuple):
+class Inbound(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One authenticated frame as it came in.
 
     ``hop`` counts the sends since the origin (1 = straight from it); it and ``tree`` travel outside the

@@ -218,6 +218,7 @@ class TreeRequest(Wire, tag=19, frozen=True):
     sender: str
     sweep: int
     hashes: list[int]
+    """Or only their sum: a receiver that has another begins a comparison."""
     vector: int | None = None
     """Hash of the sender's vector: compare only if the receiver's is the same. None: compare in any case."""
 

@@ -6,11 +6,13 @@ somebody needs it, and shared by all agents of the process: none of it is ever c
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from functools import cached_property, lru_cache
+from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Set as AbstractSet
+from functools import lru_cache
 from hashlib import blake2b
 from itertools import chain, repeat
-from typing import Final, TypeAlias, TypeVar
+from operator import attrgetter, itemgetter
+from typing import Final, Generic, TypeAlias, TypeVar
 from zlib import crc32
 
 import msgspec
@@ -26,6 +28,8 @@ _Cell = TypeVar("_Cell")
 
 BUCKETS: Final = 256
 """Groups of keys by which two agents find out where they differ."""
+MASK: Final = (1 << 64) - 1
+"""The hash of a set of rows is the sum of theirs, cut to 64 bits: order does not matter, and subtraction takes one out."""
 NO_CONTEXT: Final[dict[str, int]] = {}
 """Shared, never changed."""
 
@@ -39,6 +43,11 @@ def salt_of(origin: str) -> int:
 def bucket_of(key: str) -> int:
     """Bucket of a key, the same on every agent."""
     return crc32(key.encode()) % BUCKETS
+
+
+def parents_of(keys: Iterable[str]) -> set[str]:
+    """What stands before the last dot of each key. Before an escaped dot that is no key, and is never looked up."""
+    return {key.rpartition(".")[0] for key in keys}
 
 
 def hash_of(key: str, origin: str, sequence: int) -> int:
@@ -89,6 +98,21 @@ class Row(msgspec.Struct, frozen=True, gc=False):
         return self.context.get(other.origin, 0) >= other.sequence
 
 
+dot_of: Final[Callable[[Row], Dot]] = attrgetter("origin", "sequence")
+"""``Row.dot``, without a call of Python's for each row."""
+
+
+class _Derived(Generic[_Cell]):
+    """``functools.cached_property`` without the lock that it has before Python 3.12, which costs more than a small batch's columns."""
+
+    def __init__(self, compute: Callable[[Batch], _Cell]) -> None:
+        self._compute = compute
+
+    def __get__(self, batch: Batch, _: object) -> _Cell:
+        value = batch.__dict__[self._compute.__name__] = self._compute(batch)
+        return value
+
+
 class Batch(msgspec.Struct, array_like=True, tag=1, frozen=True, dict=True):
     """Rows of one or more writes, in columns. See ``batch.py`` for its meaning."""
 
@@ -109,18 +133,19 @@ class Batch(msgspec.Struct, array_like=True, tag=1, frozen=True, dict=True):
     notes: dict[Dot, Note] = {}
     """Who wrote and why, for writes that say so."""
 
-    @cached_property
-    def checksums(self) -> Sequence[int]:
-        """Of the keys: their last byte is the bucket."""
-        return list(map(crc32, map(str.encode, self.keys)))
+    @_Derived
+    def parents(self) -> AbstractSet[str]:
+        """The keys one step above those of the rows; of a part of a batch, those of the whole."""
+        return parents_of(self.keys)
 
-    @cached_property
+    @_Derived
     def rows(self) -> Sequence[Row]:
         """Each row by itself."""
         keys, count = self.keys, len(self.keys)
         origins, sequences = expand(self.runs)
         deleted = frozenset(self.deleted)
-        hashed = zip(self.checksums, map(salt_of, origins), sequences, strict=True)
+        checksums = map(crc32, map(str.encode, keys))
+        hashed = zip(checksums, map(salt_of, origins), sequences, strict=True)
         return list(
             map(
                 Row,
@@ -140,18 +165,23 @@ class Batch(msgspec.Struct, array_like=True, tag=1, frozen=True, dict=True):
             )
         )
 
-    @cached_property
+    @_Derived
     def last(self) -> dict[str, int]:
         """Origin to the last of its sequences here."""
         return {origin: first + dots - 1 for origin, first, dots, _ in sorted(self.runs)}
 
-    @cached_property
+    @_Derived
     def before(self) -> dict[str, int] | None:
         """Origin to the sequence before its first here; None where one has several runs."""
         before = {origin: first - 1 for origin, first, _, _ in self.runs}
         return before if len(before) == len(self.runs) else None
 
-    @cached_property
+    @_Derived
+    def writes(self) -> int:
+        """Number of dots."""
+        return sum(map(itemgetter(2), self.runs))
+
+    @_Derived
     def newest(self) -> int:
         """The latest stamp."""
         return max(self.clocks, default=0)
@@ -168,7 +198,7 @@ def expand(runs: Iterable[Run]) -> tuple[list[str], list[int]]:
     origins: list[str] = []
     sequences: list[int] = []
     for origin, first, dots, rows in runs:
-        origins.extend(repeat(origin, dots * rows))
+        origins += [origin] * (dots * rows)
         span = range(first, first + dots)
-        sequences.extend(span if rows == 1 else chain.from_iterable(repeat(s, rows) for s in span))
+        sequences += span if rows == 1 else chain.from_iterable(map(repeat, span, repeat(rows)))
     return origins, sequences
