@@ -10,6 +10,7 @@ The node routes; what happens is decided by its parts, each of which owns one co
     relay        the merged stream under load    receipts     proof of delivery
     rounds       the textbook mode               stability    when deletions may go
     sync         what makes up for every loss    holders      who has everything on disk
+    replicator   a batch's way through them
 
 Effects of one event are in the order in which they must be carried out.
 """
@@ -17,15 +18,13 @@ Effects of one event are in the order in which they must be carried out.
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final, TypeAlias
 
-from msgspec.structs import replace
-
 from gossipswarm_agent.core.clock import LATEST_MS, Instant, SwarmClock, milliseconds
 from gossipswarm_agent.core.context import Context
-from gossipswarm_agent.core.effects import Append, Changed, Effect, Notify, Reply, Rewrite
+from gossipswarm_agent.core.effects import Changed, Effect, Reply
 from gossipswarm_agent.core.events import (
     AwaitConvergence,
     Compare,
@@ -48,24 +47,15 @@ from gossipswarm_agent.core.regions.regions import Regions
 from gossipswarm_agent.core.replication.broadcast import (
     CROSSLINK,
     DIRECT,
-    HOME_TREES,
-    UPLINK,
     Broadcast,
 )
-from gossipswarm_agent.core.replication.healing import Healing
 from gossipswarm_agent.core.replication.holders import Holders
-from gossipswarm_agent.core.replication.receipts import Receipts
-from gossipswarm_agent.core.replication.relay import Relay
-from gossipswarm_agent.core.replication.rounds import Peers, Rounds
+from gossipswarm_agent.core.replication.replicator import Replicator
 from gossipswarm_agent.core.replication.stability import Stability
-from gossipswarm_agent.core.replication.sync import Sync
-from gossipswarm_agent.core.replication.writing import LocalWrites
 from gossipswarm_agent.core.results import Change, Reading
 from gossipswarm_agent.core.settings import Settings
 from gossipswarm_agent.core.store.state import State
-from gossipswarm_agent.core.store.versions import agent_of
 from gossipswarm_agent.core.wire import messages as wire
-from gossipswarm_agent.core.wire.batch import validate
 from gossipswarm_agent.core.wire.frames import Frame, Inbound
 from gossipswarm_agent.core.wire.rows import Batch
 
@@ -107,37 +97,19 @@ class Node:
         self.membership = Membership(ctx, record)
         self.regions = Regions(ctx, self.membership)
         self.broadcast = Broadcast(ctx, self.membership, self.regions)
-        self.relay = Relay(
+        replicator = self._replicator = Replicator(
             ctx,
+            self.state,
+            self.membership,
             self.regions,
             self.broadcast,
             identity.datagram_limit,
-            lambda: self.membership.size,
-            self._absorb,
+            self._wake,
         )
-        peers = Peers(ctx, self.membership, self.regions)
-        self.rounds = Rounds(ctx, self.membership, peers)
-        self.receipts = Receipts(ctx, self.membership, self.state.vector)
-        self.sync = Sync(
-            ctx,
-            self.membership,
-            peers,
-            self.state,
-            self._absorb,
-            self._note_changed,
-            lambda: self.relay.busy,
-            lambda: self.rounds.hot,
-        )
+        self.writes, self.receipts = replicator.writes, replicator.receipts
+        self.relay, self.rounds = replicator.relay, replicator.rounds
+        self.sync, self.healing = replicator.sync, replicator.healing
         self.catching_up = self.sync.catching_up
-        self.healing = Healing(ctx, self.membership, self.regions, self.sync, self.receipts)
-        self.writes = LocalWrites(
-            ctx,
-            self.state,
-            self.receipts,
-            identity.datagram_limit,
-            self._disseminate,
-            self._note_changed,
-        )
         self.holders = Holders(ctx, self.membership, self.state, self.sync.fetch)
         self.stability = Stability(ctx, self.membership, self.state, self.holders)
         self._handlers = self._handlers_of()
@@ -162,8 +134,7 @@ class Node:
         self._calm_until = now.mono
         """Earliest deadline of ``_parts``."""
         self.parameters = Parameters(ctx, self.state, settings, self._reschedule)
-        self._changed: list[Sequence[str]] = []
-        """Leaves whose visible value may be another now, as what did it told them."""
+        self._changed = replicator.changed
         self.deadline = now.mono
         """Monotonic seconds at which the next Tick is wanted; read anew after every ``handle``."""
 
@@ -304,25 +275,6 @@ class Node:
             if part.deadline <= now:
                 part.tick()
 
-    # --- local writes -----------------------------------------------------------------------------
-
-    def _disseminate(self, batch: Batch, frame: Frame) -> None:
-        """An own batch goes out: by trees, by a relay, or by rumor."""
-        self.sync.news()
-        self._note_large(batch, frame)
-        if batch.traced or batch.deleted:
-            self._busied = True  # receipts are awaited, or deletions collected
-        self._ctx.count("batches_out_spread")
-        self._ctx.count("updates_out_spread", len(batch.keys))
-        if not self._ctx.settings.eager:
-            self.rounds.hear(frame, 1)
-            return
-        self.relay.observe(batch.writes)
-        if not self.relay.offer(batch, frame):
-            self._busied = True
-            # If this turns out to be the start of a burst, one tree has to do, as in the stream.
-            self.broadcast.send(frame, None if self.relay.busy else lambda: self.relay.busy)
-
     # --- the network ------------------------------------------------------------------------------
 
     def _receive(self, frames: list[Inbound]) -> None:
@@ -352,7 +304,7 @@ class Node:
                 self.regions.heard(member.region)
             kind = type(message)
             if kind is Batch:
-                self._receive_batch(message, inbound, member)
+                self._replicator.handle_batch(message, inbound, member)
                 continue
             if kind in _EVERYDAY:
                 self._attended = True
@@ -361,95 +313,7 @@ class Node:
             if inbound.tree == DIRECT or self.broadcast.forward(inbound, sender):
                 self._route(message, inbound, member)
 
-    def _receive_batch(self, batch: Batch, inbound: Inbound, member: Member | None) -> None:
-        sender = batch.sender
-        if self.healing.closed(sender):
-            return
-        if not self.broadcast.forward(inbound, sender):
-            return
-        if not inbound.frame.is_valid:
-            try:
-                validate(batch)
-            except ValueError:
-                self._ctx.count("dropped_invalid")
-                return
-            inbound.frame.is_valid = True
-        tree = inbound.tree
-        if tree in (UPLINK, CROSSLINK):
-            size = len(inbound.frame.body)
-            region = self._ctx.region
-            if tree == CROSSLINK:
-                region = "" if member is None else member.region
-            self.relay.gather(batch, size, inbound.hop, region)
-            return
-        if tree in HOME_TREES:
-            self.relay.heard(sender)
-        self._absorb(batch, inbound.hop, sender, inbound.frame)
-
-    def _absorb(
-        self, batch: Batch, hop: int | None, source: str, frame: Frame | None = None
-    ) -> Batch | None:
-        """Apply a batch from elsewhere; its rows that were new, if any.
-
-        ``hop`` is None for what came by repair. ``source`` is asked if there is a gap before the batch. ``frame`` is what
-        the batch came in.
-        """
-        own = batch.last.get(self.state.origin)
-        if own is not None:
-            self.relay.returned(self.state.origin, own)
-        applied = self.state.apply(batch)
-        if batch.traced and hop is not None:
-            self.receipts.owe(batch.traced, hop, applied.batch)
-        if applied.batch is None:
-            return None
-        if frame is None or applied.batch is not batch:
-            frame = Frame(wire.encode(applied.batch))
-        self._ctx.effects.append(Append(frame.body))
-        self._note_large(applied.batch, frame)
-        self._note_applied(applied)
-        if applied.batch.deleted:
-            self._busied = True  # they may be collected some time
-        self.sync.news()
-        self.relay.observe(applied.batch.writes)
-        kind = "repair" if hop is None else "spread"
-        self._ctx.count(f"batches_in_{kind}")
-        self._ctx.count(f"updates_in_{kind}", applied.rows)
-        if hop is None:
-            self.receipts.repaired(applied.fresh)
-            return applied.batch
-        self._ctx.count(f"hops_{hop}")
-        if not self._ctx.settings.eager:
-            self.rounds.hear(frame, hop + 1)
-        if self.state.vector.ahead:
-            self.sync.noticed(source)
-        return applied.batch
-
-    def _note_large(self, batch: Batch, frame: Frame) -> None:
-        if len(frame.body) > self.identity.datagram_limit:
-            self.sync.note_large(batch, frame.body)
-
-    def _note_applied(self, applied: Any) -> None:
-        if applied.changed:
-            self._changed.append(applied.changed)
-        for conflict in applied.conflicts:
-            self._ctx.count(f"conflicts_{conflict.resolution}")
-            self._ctx.effects.append(
-                Notify(
-                    "conflict",
-                    {
-                        "key": conflict.loser.key,
-                        "resolution": conflict.resolution,
-                        "winning_origin": agent_of(conflict.winner.origin),
-                        "losing_origin": agent_of(conflict.loser.origin),
-                    },
-                )
-            )
-
-    def _note_changed(self, keys: Sequence[str]) -> None:
-        if keys:
-            self._changed.append(keys)
-
-    def _route(self, message: wire.Message, inbound: Inbound, member: Any) -> None:
+    def _route(self, message: wire.Message, inbound: Inbound, member: Member | None) -> None:
         if self.membership.handle(message, inbound):
             self.catching_up.met()
             if type(message) is wire.Ping:
@@ -483,8 +347,8 @@ class Node:
         comparison = sync.comparison
         return {
             wire.Digest: lambda m, member: sync.handle_digest(m, member.address),
-            wire.Vector: self._receive_vector,
-            wire.Delta: self._receive_delta,
+            wire.Vector: self._replicator.handle_vector,
+            wire.Delta: self._replicator.handle_delta,
             wire.Pull: lambda m, member: sync.handle_pull(m, member.address),
             wire.Receipt: lambda m, _: receipts.handle_receipt(m),
             wire.ReceiptRequest: lambda m, _: receipts.handle_request(m),
@@ -507,34 +371,10 @@ class Node:
                 vector, members, member.address, push=mode != "pull", pull=mode != "push"
             )
 
-    def _receive_vector(self, vector: wire.Vector, member: Member) -> None:
-        self._check_own_origin(vector)
-        self.sync.handle_vector(vector, member.address)
+    # --- what the parts call ----------------------------------------------------------------------
 
-    def _receive_delta(self, delta: wire.Delta, member: Member) -> None:
-        fresh = self.sync.handle_delta(delta, member.address)
-        if member.region != self._ctx.region and self.regions.is_relay:
-            # What a relay learns from another region is news for its own. It goes down this agent's tree,
-            # which the others compute from the sender in the frame.
-            for batch in fresh:
-                frame = Frame(wire.encode(replace(batch, sender=self._ctx.name)))
-                self.broadcast.send_home(frame)
-
-    def _check_own_origin(self, message: wire.Vector) -> None:
-        """Peers know more of our writes than we do: our disk was restored from an older copy."""
-        known = message.seen.get(self.state.origin, 0)
-        if known <= self.state.sequence:
-            return
-        self._ctx.count("epochs_raised")
-        batch = self.state.renumber(f"{self._ctx.name}/{self._ctx.now.wall}")
-        self._ctx.effects.append(Rewrite())
-        self.writes.plan_again()
-        if batch is not None:
-            frame = Frame(wire.encode(batch))
-            self._ctx.effects.append(Append(frame.body))
-            self._disseminate(batch, frame)
-
-    # --- regions ----------------------------------------------------------------------------------
+    def _wake(self) -> None:
+        self._busied = True
 
     def _reschedule(self) -> None:
         self._busied = True
