@@ -162,7 +162,7 @@ def test_a_large_write_is_given_on_as_it_came(monkeypatch: pytest.MonkeyPatch) -
     assert [ranges for ranges in picked if writer.state.origin in ranges] == []
 
 
-def test_a_large_write_is_sent_to_who_lacks_it_once_it_had_time_to_arrive() -> None:
+def test_large_write_is_repaired_after_a_delay() -> None:
     world = small_world(3, per_region=5)
     one, other = list(world.agents)[:2]
     world.write(one, "app", {f"key{number}": number for number in range(4000)})

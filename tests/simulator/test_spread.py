@@ -12,7 +12,7 @@ from gossipswarm_agent.core.replication.receipts import ASK_AFTER
 from gossipswarm_agent.core.settings import Settings, merge
 from gossipswarm_agent.core.wire.messages import Delta, LinkState, decode, encode
 from gossipswarm_simulator.network import Link
-from gossipswarm_simulator.scaling import Spreading, measure
+from gossipswarm_simulator.scaling import Spreading, introduce, measure
 from gossipswarm_simulator.world import EPOCH_MS, World
 from support.core.swarms import (
     CENTRAL,
@@ -241,7 +241,7 @@ def test_write_during_a_cut_is_confirmed_soon_after_it(cut_seconds: int) -> None
     world.run_until(lambda: receipts.report(dot).received == 9, 3.0)
 
 
-def test_agent_that_returns_is_not_said_to_lack_what_was_written_meanwhile() -> None:
+def test_returning_agent_is_not_reported_missing() -> None:
     world = small_world(1)
     world.crash(f"{WEST}-1")
     world.run(10.0)
@@ -263,30 +263,70 @@ def test_agent_wrong_about_a_cut_still_reaches_every_region() -> None:
     assert seconds_to_all(world) < 0.02
 
 
+def load(world: World, writers: list[str], rate: int, writes: int) -> None:
+    """Write in turn, so many times a second."""
+    for index in range(writes):
+        world.write(writers[index % len(writers)], f"load.{index}", index)
+        world.run(1 / rate)
+
+
 @pytest.mark.slow
-def test_a_third_region_stands_between_two_under_load() -> None:
-    """Relays gave on what came from home only, so all else came by repair."""
-    world = small_world(4, per_region=3)
-    world.network.cut((EAST,), (WEST,))
+@pytest.mark.parametrize(
+    ("rate", "writes", "datagram", "pair_is_cut", "most_messages", "most_bytes"),
+    [
+        pytest.param(20, 200, 60_000, False, 50, 5500, id="trees"),
+        pytest.param(100, 3000, 60_000, False, 16, 1800, id="stream"),
+        pytest.param(200, 1000, 60_000, True, 14, 1600, id="stream by a third region"),
+        pytest.param(4000, 6000, 1400, False, 1.2, 360, id="full datagrams"),
+    ],
+)
+def test_bounded_under_sustained_load(
+    rate: int, writes: int, datagram: int, pair_is_cut: bool, most_messages: float, most_bytes: int
+) -> None:
+    """Hops, and messages and bytes a write, of nine agents with their probes; nothing is lost, so nothing comes by repair."""
+    world = World(4, datagram_limit=datagram)
+    world.grow({EAST: 3, WEST: 3, CENTRAL: 3})
+    introduce(world)
+    if pair_is_cut:
+        world.network.cut((EAST,), (WEST,))
     world.run(5.0)
-    writers = [name for name in world.agents if name.startswith((EAST, WEST))]
-    for index in range(1000):
-        world.write(writers[index % len(writers)], f"load.{index % 100}", index)
-        world.run(0.005)
+    messages, size = world.network.sent, world.network.bytes
+    load(world, list(world.agents), rate, writes)
     world.run_until(world.converged, 2.0)
-    assert count(world, "relay_batches") > 0
     assert count(world, "updates_in_repair") == 0
+    assert not any(count(world, f"hops_{hops}") for hops in range(7, 65))
+    assert (world.network.sent - messages) / writes < most_messages
+    assert (world.network.bytes - size) / writes < most_bytes
 
 
-@pytest.mark.slow
-def test_hops_stay_bounded_under_sustained_load() -> None:
-    """Relays that counted each other's hops raised them from window to window, until nobody forwarded."""
-    world = small_world(4, per_region=3)
-    names = list(world.agents)
-    for index in range(6000):
-        world.write(names[index % len(names)], f"load.{index % 100}", index)
-        world.run(0.01)  # for a minute
-    world.run_until(world.converged, 2.0)
-    assert count(world, "relay_batches") > 0
-    assert [count(world, f"hops_{hops}") for hops in range(7, 65)] == [0] * 58
-    assert count(world, "updates_in_repair") == 0
+def test_start_of_a_burst_takes_one_tree() -> None:
+    world = small_world(1, per_region=10)
+    received = traffic(world)
+    for name in world.agents:
+        world.write(name, f"load.{name}", 1)
+    world.run(0.1)
+    assert world.converged()
+    assert received["Batch"] == 30 * 29
+
+
+def test_write_after_a_burst_waits_for_no_window() -> None:
+    world = small_world(1, per_region=10)
+    load(world, list(world.agents), 1000, 200)
+    world.run(0.3)
+    assert all(each.relay.busy for each in world.nodes())
+    assert seconds_to_all(world) < 0.01
+
+
+def test_one_write_of_many_leaves_is_no_burst() -> None:
+    world = small_world(1)
+    world.write(f"{EAST}-1", "app", {f"k{number}": number for number in range(100)})
+    world.run_until(world.converged, 1.0)
+    assert not any(each.relay.busy for each in world.nodes())
+
+
+def test_equal_agents_compare_without_an_answer() -> None:
+    world = small_world(1, anti_entropy_interval=500)
+    seconds_to_all(world)
+    received = traffic(world)
+    world.run(2.0)
+    assert received["TreeRequest"] > 0 == received["TreeReply"]

@@ -189,7 +189,7 @@ def test_what_is_not_remembered_is_refused() -> None:
         assert (refused.value.status, refused.value.reason) == (404, "not-remembered")
 
 
-def test_neighbours_with_the_same_value_may_remember_different_versions() -> None:
+def test_shared_joins_keep_histories_apart() -> None:
     writer, early, late = new_state("writer"), new_state("early"), new_state("late")
     first, second, third = (put(writer, "k", value) for value in (1, 2, 3))
     for batch in (first, second, third):

@@ -198,7 +198,7 @@ def test_no_resurrection_by_comparison() -> None:
     two.collect(floor_of(one, two))
     before = facts(two)
     for batch in (superseded, deleted, *sent(one, range(256))):
-        assert two.adopt(batch).changed == []
+        assert two.adopt(batch).changed == ()
     assert facts(two) == before
 
 

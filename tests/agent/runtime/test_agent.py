@@ -151,6 +151,7 @@ async def test_writes_lost_to_disk_damage_are_fetched_from_peers(tmp_path: Path)
             for number in range(50):
                 await peer.write(put(f"k{number}", "v" * 100))
             await until(lambda: agent.node.state.state_hash == peer.node.state.state_hash)
+            await agent.write(put("last", 1))  # damage to the last record would be a torn tail
         path = segments(tmp_path)[0]
         content = bytearray(path.read_bytes())
         content[len(content) // 2] ^= 0xFF

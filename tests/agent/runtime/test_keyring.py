@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gossipswarm_agent.core.wire.frames import Frame
 from gossipswarm_agent.runtime import keyring as module
 from gossipswarm_agent.runtime.admission import Admission
 from gossipswarm_agent.runtime.keyring import (
@@ -183,3 +184,14 @@ def test_frames_are_opened_once_by_agents_of_one_process() -> None:
     other.remove(key_id(key))
     with pytest.raises(Rejected, match="key"):
         Admission(other).admit(datagram, source)
+
+
+def test_opened_frames_are_dropped_once_nobody_uses_them(monkeypatch) -> None:
+    key = os.urandom(32)
+    sender, receiver = Keyring("test", [key]), Keyring("test", [key])
+    old, new = sender.seal(b"old"), sender.seal(b"new")
+    receiver.share(Frame(b"old", old))
+    assert sender.opened(old) is not None
+    monkeypatch.setattr(module, "_OPENED_SECONDS", 0.0)
+    receiver.share(Frame(b"new", new))
+    assert sender.opened(old) is None

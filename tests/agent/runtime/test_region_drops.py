@@ -6,6 +6,8 @@ import asyncio
 import os
 import time
 
+from msgspec.structs import replace
+
 from gossipswarm_agent.core.wire.frames import Frame, Inbound
 from gossipswarm_agent.core.wire.messages import Digest, Join, MemberRecord, encode
 from gossipswarm_agent.runtime.agent import Agent
@@ -39,9 +41,9 @@ def test_the_filter_refuses_dropped_regions() -> None:
     assert inbound.refuses(digest("there-1"))
     assert not inbound.refuses(digest("third-1"))
     assert not inbound.refuses(digest("stranger-1"))
-    assert not inbound.refuses(digest("x")._replace(frame=Frame(b"\x92\x01\x05")))
+    assert not inbound.refuses(replace(digest("x"), frame=Frame(b"\x92\x01\x05")))
     record = MemberRecord("new", "there", "127.0.0.1", 1, "", 1, 0)
-    assert inbound.refuses(digest("new")._replace(frame=Frame(encode(Join("new", record)))))
+    assert inbound.refuses(replace(digest("new"), frame=Frame(encode(Join("new", record)))))
 
 
 def test_the_filter_accepts_frames_relayed_by_a_third_region() -> None:
