@@ -50,6 +50,10 @@ class Measured(Swarm):
         found = self.stats()
         return len({each["state_hash"] for each in found}) == 1
 
+    def at_rest(self) -> bool:
+        """Whether no agent has deletions left to collect."""
+        return not any(each["tombstones"] for each in self.stats())
+
     def worker_pids(self) -> list[int]:
         """The processes that host the agents."""
         workers = self.request("status", verbose=True)["workers"]

@@ -25,6 +25,7 @@ def run(*, quick: bool) -> Result:
     with swarm(evenly(agents), max_agents=agents) as measured:
         for _ in range(runs):
             for shape, (times, batch) in SHAPES.items():
+                until(measured.at_rest, 60.0, "earlier deletions are collected", every=0.5)
                 # The machine's speed changes from one minute to the next: only their ratio means something.
                 bare = bare_path.rate(agents, updates)
                 figures = measure(measured, updates, times * concurrency, batch)
