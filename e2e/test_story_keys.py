@@ -33,7 +33,7 @@ def swarm(swarm: Swarm) -> Swarm:
     return swarm
 
 
-def test_a_rotation_that_is_ordered_during_a_cut_begins_when_it_is_over(swarm: Swarm) -> None:
+def test_key_rotation_waits_for_the_partition_to_end(swarm: Swarm) -> None:
     (old,) = ring(swarm)
     cut = Cut(swarm)
     cut.make(["us-east"], WEST)

@@ -102,7 +102,7 @@ def test_nothing_acknowledged_is_lost_whoever_is_killed(
     ledger.check(agents=6)
 
 
-def test_nothing_acknowledged_is_lost_under_cuts_and_whatever_else_happens(
+def test_acknowledged_writes_survive_random_faults(
     cluster: Cluster, settings: Settings, swarm: Swarm
 ) -> None:
     _needs_kind(settings)

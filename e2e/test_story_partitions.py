@@ -87,9 +87,7 @@ def test_three_regions_that_hear_nobody_agree_when_they_meet_again(swarm: Swarm,
     swarm.settled(6)
 
 
-def test_policies_of_regions_are_narrowed_and_everything_but_gossip_stays_open(
-    cluster: Cluster, swarm: Swarm, cut: Cut
-) -> None:
+def test_a_partition_blocks_only_gossip(cluster: Cluster, swarm: Swarm, cut: Cut) -> None:
     other = Swarm(cluster, swarm.namespace, "bystander")
     other.apply(regions=plain(("us-east", "us-west")), replicasPerRegion=1)
     other.settled(2)

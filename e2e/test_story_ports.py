@@ -24,9 +24,7 @@ def listing(installation: Installation) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("listing")
-def test_a_cut_by_listed_ports_holds_and_leaves_name_servers_and_the_api_open(
-    cluster: Cluster, swarm: Swarm
-) -> None:
+def test_listed_ports_stay_open_during_a_partition(cluster: Cluster, swarm: Swarm) -> None:
     swarm.apply(regions=bound(), replicasPerRegion=1)
     swarm.settled(3)
     cut = Cut(swarm)

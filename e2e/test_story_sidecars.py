@@ -126,7 +126,7 @@ def test_a_job_completes_beside_its_sidecar_and_who_opts_out_has_none(
     assert sidecars(cluster.get(swarm.namespace, "pod", "without")) == []
 
 
-def test_applications_are_told_by_a_signal_or_by_http_and_their_sidecars_have_the_receipts(
+def test_sidecars_reload_applications_by_signal_or_http(
     cluster: Cluster, swarm: Swarm, settings: Settings
 ) -> None:
     swarm.apply(regions=REGION, replicasPerRegion=1)
@@ -167,7 +167,7 @@ def test_applications_are_told_by_a_signal_or_by_http_and_their_sidecars_have_th
     until("the applications have read their files", printed, 30)
 
 
-def test_a_sidecar_serves_on_when_operator_and_agents_are_gone_and_pods_start_without_the_webhook(
+def test_pods_run_and_start_without_operator_and_agents(
     cluster: Cluster, swarm: Swarm, settings: Settings
 ) -> None:
     swarm.apply(regions=REGION, replicasPerRegion=2)
@@ -209,7 +209,7 @@ def test_a_sidecar_serves_on_when_operator_and_agents_are_gone_and_pods_start_wi
     )
 
 
-def test_no_pod_goes_without_its_sidecar_while_the_certificate_is_renewed(
+def test_injection_continues_during_certificate_renewal(
     cluster: Cluster, swarm: Swarm, settings: Settings
 ) -> None:
     swarm.apply(regions=REGION, replicasPerRegion=1)

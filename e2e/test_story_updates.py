@@ -49,7 +49,7 @@ def test_an_update_goes_region_by_region_and_readers_never_fail(
     check(traffic, swarm)
 
 
-def test_an_update_that_sticks_stops_at_its_first_agent_and_is_taken_back(
+def test_a_stuck_update_stops_at_one_agent_and_rolls_back(
     settings: Settings, swarm: Swarm, traffic: Traffic
 ) -> None:
     swarm.patch(update={"timeout": "20s"})
@@ -75,7 +75,7 @@ def test_an_update_that_sticks_stops_at_its_first_agent_and_is_taken_back(
     check(traffic, swarm)
 
 
-def test_the_operator_is_upgraded_and_rolled_back_and_agents_do_not_notice(
+def test_operator_upgrade_and_rollback_leave_agents_alone(
     installation: Installation, swarm: Swarm, traffic: Traffic
 ) -> None:
     before = swarm.lives()

@@ -69,7 +69,7 @@ def _only_the_system_is_left(cluster: Cluster) -> None:
     until("namespaces of other stories are gone", alone, 180)
 
 
-def test_an_upgrade_from_the_release_before_and_its_rollback_leave_nobody_without_an_answer(
+def test_upgrade_and_rollback_keep_serving(
     before: Before,
     cluster: Cluster,
     installation: Installation,

@@ -50,7 +50,7 @@ def test_workflow_scripts_contain_no_expressions_or_secrets():
             assert step["with"]["password"] == "${{ secrets.GITHUB_TOKEN }}"
 
 
-def test_actions_are_pinned_by_commit_and_checkouts_keep_no_credentials():
+def test_actions_are_pinned_and_checkouts_keep_no_credentials():
     for path in FOLDER.glob("*.yaml"):
         for used in re.findall(r"uses: (?!\./)(.+)", path.read_text("utf-8")):
             assert re.fullmatch(r"[\w-]+/[\w/-]+@[0-9a-f]{40} # v\d+\.\d+\.\d+", used), path.name

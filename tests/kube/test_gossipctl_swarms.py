@@ -140,7 +140,7 @@ def test_one_of_several_swarms_must_be_named(gossipctl):
     assert gossipctl("--swarm", "two", "agent", "list").stdout == ""
 
 
-def test_a_selected_swarm_is_read_and_written_and_never_deleted_by_itself(swarm, objects):
+def test_the_selected_swarm_is_the_default_except_for_delete(swarm, objects):
     here = {"GOSSIPSWARM_BACKEND": ""}  # a kubeconfig alone leads nowhere
     assert "no local swarm" in swarm("agent", "list", environment=here, code=2).stderr
     swarm("--backend", "kubernetes", "swarm", "use", "gossip", environment=here)

@@ -102,9 +102,7 @@ async def test_keys_are_deleted_once_an_agent_answers(demo: World) -> None:
     await until(lambda: values(demo) == [None] * 3)
 
 
-async def test_a_namespace_can_be_deleted_though_the_operator_has_no_rights_there(
-    demo: World, admin: KubeClient
-) -> None:
+async def test_swarmconfigs_do_not_block_namespace_deletion(demo: World, admin: KubeClient) -> None:
     """Its Role may be the first that is deleted there."""
     demo.apply("settings", data={"a": 1})
     await demo.converged()
