@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import base64
 import contextlib
 import itertools
-import os
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Final
@@ -82,7 +80,9 @@ async def test_agents_take_settings_keys_and_tokens_without_restart(
 
         await until(have_new_key)
         found = await stands(admin, namespace, **SETTLED)
-        assert found["status"]["keyring"]["step"] == "Idle"
+        keyring = found["status"]["keyring"]
+        assert (keyring["step"], keyring["generation"]) == ("Idle", 1)
+        assert await api.keyring(agents[0]) == keyring["ids"] == [keyring["primary"]]
 
         await api.put(agents[0], "kept", "by everybody")
         await admin.delete(SECRETS, namespace, "demo-tokens")
@@ -123,20 +123,3 @@ async def test_a_swarm_stays_converged_under_writes(
                 return calls.seen.count(("get", "gossipswarms")) > 12
 
             await until(looked_often)
-
-
-async def test_keys_that_nobody_wants_are_removed(
-    admin: KubeClient, namespace: str, account: Path, podlet: Podlet
-):
-    await admin.create(swarm(namespace, replicasPerRegion=1))
-    async with operating(account, namespace), Api() as api:
-        await stands(admin, namespace, **SETTLED)
-        (agent,) = await addresses(admin, namespace)
-        [ours] = await api.keyring(agent)
-        await api.install_key(agent, base64.b64encode(os.urandom(32)).decode())
-
-        async def is_in_step() -> bool:
-            return await api.keyring(agent) == [ours]
-
-        await until(is_in_step)
-        await stands(admin, namespace, **SETTLED)

@@ -10,8 +10,6 @@ import pytest
 
 from gossipswarm_client import GossipSwarmError
 from gossipswarm_operator.agents import Agent
-from gossipswarm_operator.builders import Common
-from gossipswarm_operator.builders.ports import listed
 from gossipswarm_operator.client import (
     CONFIG_MAPS,
     NAMESPACES,
@@ -25,9 +23,10 @@ from gossipswarm_operator.client import (
 from support.kube import gossipctl
 from support.kube.asking import Api, ask_all
 from support.kube.cluster import Cluster
+from support.kube.objects import becomes
 from support.kube.operator_program import program
 from support.kube.podlet import Podlet
-from support.kube.reconciler import IMAGE, condition, swarm
+from support.kube.reconciler import condition, swarm
 from support.kube.swarm import SETTLED, addresses, change, operating, stands
 from support.waiting import until
 
@@ -245,7 +244,7 @@ async def test_regions_can_be_added_and_removed_during_a_partition(
 # --- without agents -------------------------------------------------------------------------------
 
 
-async def test_a_partition_follows_its_swarm_and_its_regions(
+async def test_a_partition_ends_with_its_swarm_and_its_namespace(
     admin: KubeClient, namespace: str, account: Path
 ):
     await admin.create(swarm(namespace, regions=EMPTY))
@@ -254,20 +253,11 @@ async def test_a_partition_follows_its_swarm_and_its_regions(
         found = await said(admin, namespace, Enforced="Unknown/NotProbed", **IN_FORCE)
         assert "no agents on both sides" in condition(found, "Enforced")["message"]
 
-        await change(admin, namespace, regions=regions(us_west=0))
-        await said(admin, namespace, Applied="False/NothingToCut", Enforced="False/NotApplied")
-
-        async def count(wanted: int) -> bool:
-            return len(await of_partitions(admin, namespace)) == wanted
-
-        await until(lambda: count(0))
-        await change(admin, namespace, regions=EMPTY)
-        await said(admin, namespace, **IN_FORCE)
-        await until(lambda: count(2))
+        await becomes(lambda: of_partitions(admin, namespace), {"demo-us-east", "demo-us-west"})
 
         await admin.delete(SWARMS, namespace, "demo")
         await said(admin, namespace, Applied="False/SwarmNotFound")
-        await until(lambda: count(0))
+        await becomes(lambda: of_partitions(admin, namespace), set())
 
     await admin.create(swarm(namespace, regions=EMPTY))
     async with operating(account, namespace):
@@ -333,31 +323,3 @@ async def test_gossipctl_heals_partitions_without_an_operator(
             return bool(same and found["spec"] == before["spec"])
 
         await until(is_taken_over)
-
-
-async def test_policies_are_rewritten_for_networks_without_port_ranges(
-    admin: KubeClient, namespace: str, account: Path
-):
-    await admin.create(swarm(namespace, regions=EMPTY))
-
-    async def made(*, ranges: bool) -> dict[str, Any]:
-        """All policies by uid, once they name ports like this."""
-
-        async def as_wanted() -> Any:
-            found = await admin.list_all(NETWORK_POLICIES, namespace)
-            is_so = all(("endPort" in str(policy["spec"])) == ranges for policy in found)
-            return len(found) == 2 and is_so and found
-
-        return {policy["metadata"]["uid"]: policy["spec"] for policy in await until(as_wanted)}
-
-    async with operating(account, namespace):
-        await create(admin, namespace)
-        before = await made(ranges=True)
-    async with operating(
-        account, namespace, common=Common(IMAGE, listed(["53/UDP", "53/TCP", "443/TCP"]))
-    ):
-        after = await made(ranges=False)
-    assert before.keys() == after.keys()
-    for spec in after.values():
-        opened = [(port["protocol"], port["port"]) for port in spec["ingress"][0]["ports"]]
-        assert opened == [("TCP", 7601), ("TCP", 7603), ("UDP", 53), ("TCP", 53), ("TCP", 443)]

@@ -16,13 +16,12 @@ from gossipswarm_operator.client import (
     BUDGETS,
     NETWORK_POLICIES,
     PODS,
-    SECRETS,
     SERVICES,
     STATEFUL_SETS,
     VOLUME_CLAIMS,
     KubeClient,
 )
-from support.kube.asking import Api, ask_all
+from support.kube.asking import Api
 from support.kube.podlet import Podlet
 from support.kube.reconciler import IMAGE, followed, swarm
 from support.kube.swarm import (
@@ -121,7 +120,8 @@ async def test_removed_regions_hand_over_their_writes(
 
             agents = await addresses(admin, namespace)
             await cut_off(agents, "eu-west")
-            await stands(admin, namespace, Partitioned="True")
+            found = await stands(admin, namespace, Partitioned="True", Converged="False")
+            assert found["status"]["partition"] == "eu-west | us-east"
             await write("demo-eu-west-0", "beyond the cut")
             await change(admin, namespace, regions=regions(us_east=1))
             await says(admin, namespace, "Progressing", "False", "NotDrained", "demo-eu-west-0")
@@ -180,46 +180,3 @@ async def test_a_swarm_without_agents_comes_back_with_its_data(
             return await claims(admin, namespace) == {"data-demo-us-east-0"}
 
         await until(is_deleted)
-
-
-async def test_updates_and_key_rotations_wait_for_the_end_of_a_partition(
-    admin: KubeClient, namespace: str, account: Path, podlet: Podlet
-):
-    async def images() -> dict[str, str]:
-        found = await admin.list_all(PODS, namespace)
-        return {p["metadata"]["name"]: p["spec"]["containers"][0]["image"] for p in found}
-
-    async def secret() -> dict[str, str]:
-        found = await admin.get(SECRETS, namespace, "demo-keyring")
-        assert found is not None
-        return dict(found["data"])
-
-    await admin.create(swarm(namespace, regions=regions(us_east=1, eu_west=1)))
-    async with operating(account, namespace) as calls, Api() as api:
-        await stands(admin, namespace, **SETTLED)
-        agents = await addresses(admin, namespace)
-        before = (await images(), await secret(), await ask_all(agents, api.keyring))
-        await cut_off(agents, "eu-west")
-        found = await stands(admin, namespace, Partitioned="True", Converged="False")
-        assert found["status"]["partition"] == "eu-west | us-east"
-
-        wanted = {"image": {"tag": "2.0.0"}, "encryption": {"rotation": {"generation": 1}}}
-        await change(admin, namespace, **wanted)
-        for kind in ("Progressing", "KeyringInSync"):
-            await says(admin, namespace, kind, "waits until the partition is over")
-        await looked(calls)
-        assert (await images(), await secret(), await ask_all(agents, api.keyring)) == before
-
-        await cut_off(agents, None)
-
-        async def are_updated() -> bool:
-            new = await images()
-            return len(new) == 2 and all(image.endswith(":2.0.0") for image in new.values())
-
-        await until(are_updated)
-        found = await stands(admin, namespace, **SETTLED, Partitioned="False")
-        keyring = found["status"]["keyring"]
-        assert keyring["generation"] == 1
-        assert keyring["ids"] == [keyring["primary"]]
-        held = await ask_all(await addresses(admin, namespace), api.keyring)
-        assert list(held.values()) == [[keyring["primary"]]] * 2

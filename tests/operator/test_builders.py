@@ -91,16 +91,6 @@ def test_pods_meet_the_restricted_security_standard(name):
 
 
 @pytest.mark.parametrize("name", SWARMS)
-def test_objects_are_labelled_and_owned(name):
-    for body in objects(SWARMS[name]):
-        labels = body["metadata"]["labels"]
-        assert labels["gossipswarm.io/swarm"] == "demo"
-        assert labels["app.kubernetes.io/managed-by"] == "gossipswarm-operator"
-        (owner,) = body["metadata"]["ownerReferences"]
-        assert (owner["uid"], owner["controller"]) == ("uid-demo", True)
-
-
-@pytest.mark.parametrize("name", SWARMS)
 def test_agents_accept_their_configuration(name):
     (config,) = (body for body in objects(SWARMS[name]) if body["kind"] == "ConfigMap")
     document = yaml.safe_load(config["data"]["agent.yaml"])

@@ -86,6 +86,13 @@ def test_agent_restarted_with_old_keys_is_corrected():
     assert world.agents["demo-us-east-0"].keys == [new]
 
 
+def test_unknown_keys_are_removed():
+    world = ready_world()
+    world.agents["demo-us-east-0"].keys.append("unknown")
+    world.settle()
+    assert world.agents["demo-us-east-0"].keys == [world.observe().ring.primary]
+
+
 def test_deleted_keyring_secret_is_replaced():
     world = ready_world()
     old = world.observe().ring.primary

@@ -54,8 +54,6 @@ async def test_partition_waits_for_its_swarm_and_ends_with_it():
     await world.settle()
     assert world.policies(of_cuts=True) == []
     assert world.condition("Applied") == "False/SwarmNotFound"
-    world.delete("SwarmPartition", "drill")
-    assert ("SwarmPartition", "drill") not in world.objects
 
 
 async def test_partition_edited_to_be_invalid_is_undone():

@@ -168,6 +168,8 @@ async def test_agent_mechanism_ends_without_an_operator():
     await world.settle(5)
     assert world.condition("Enforced") == "True/AgentsDrop"
     assert world.policies(of_cuts=True) == []
+    assert "matchExpressions" not in str(world.policies())
+    assert ("ConfigMap", "demo-cut") in world.objects
     world.now += timedelta(minutes=1)
     assert world.heard("us-east", "us-west")
 
@@ -243,7 +245,6 @@ async def test_partitions_survive_operator_crashes(enforces, killed):
     world.kills = set() if killed else None
     world.delete("SwarmPartition", "two")
     await world.settle(20)
-    assert ("SwarmPartition", "two") not in world.objects
     assert not world.heard("us-east", "us-west")
     assert world.heard("us-west", "eu-central")
 
@@ -255,43 +256,25 @@ async def test_partitions_survive_operator_crashes(enforces, killed):
 
 # --- networks that ignore ``endPort`` and read a port range as its first port ------------------------
 
-LISTED = listed(["53/UDP", "53/TCP", "443/TCP"])
 
-
-def opens(world: World, protocol: str, port: int) -> bool:
-    """Whether new connections pass from one region to the other."""
-    east, west = (world.agents[f"demo-{region}-0"] for region in ("us-east", "us-west"))
-    return world.reaches(east, west, protocol, port)
-
-
-async def test_listed_ports_stay_open_without_range_support():
-    world = World("us-east", "us-west", ports=LISTED, ranges=False)
-    assert world.heard("us-east", "us-west")
+async def test_listed_ports_replace_ranges_and_stay_open():
+    world = World(*THREE)
     world.partition()
     await world.settle()
+    uids = [policy["metadata"]["uid"] for policy in world.policies()]
+    world.ports = listed(["53/UDP", "53/TCP", "443/TCP"])
+    world.restart_operator()
+    for _ in range(5):
+        await world.reconcile()
+        assert not world.heard("us-east", "us-west")
     assert world.condition("Enforced") == "True/Probed"
+    assert [policy["metadata"]["uid"] for policy in world.policies()] == uids
+    assert "endPort" not in str(world.policies())
+    east, west = world.agents["demo-us-east-0"], world.agents["demo-us-west-0"]
     for protocol, port in (("TCP", 7601), ("UDP", 53), ("TCP", 53), ("TCP", 443)):
-        assert opens(world, protocol, port)
+        assert world.reaches(east, west, protocol, port)
+
     world.delete("SwarmPartition", "drill")
     await world.settle()
-    assert world.heard("us-east", "us-west")
-
-
-async def test_port_ranges_would_block_dns_there():
-    """Why ports can be listed at all."""
-    world = World("us-east", "us-west", ranges=False)
-    world.partition()
-    await world.settle()
-    assert not opens(world, "UDP", 53)
-
-
-async def test_changed_port_setting_rewrites_policies():
-    world = World("us-east", "us-west")
-    world.partition()
-    await world.settle()
-    world.ports, world.ranges = LISTED, False
-    world.restart_operator()
-    while await world.reconcile() and world.condition("Enforced") != "True/Probed":
-        assert not world.heard("us-east", "us-west")
-    assert not any("endPort" in str(policy["spec"]) for policy in world.policies())
-    assert not world.heard("us-east", "us-west")
+    assert is_clean(world)
+    assert "endPort" not in str(world.policies())

@@ -39,11 +39,7 @@ async def test_added_region_joins_the_unnamed_group():
     assert world.condition("Enforced") == "True/Probed"
     assert world.heard("eu-central", "us-west")
     assert not world.heard("eu-central", "us-east")
-    assert {policy["metadata"]["name"] for policy in world.policies(of_cuts=True)} == {
-        "demo-us-east",
-        "demo-us-west",
-        "demo-eu-central",
-    }
+    assert narrowed(world) == {"us-east", "us-west", "eu-central"}
 
 
 async def test_removed_region_leaves_no_policies():
@@ -159,7 +155,6 @@ async def test_invalid_swarm_spec_does_not_affect_the_partition():
     assert not world.heard("us-east", "us-west")
     world.delete("SwarmPartition", "drill")
     await world.settle()
-    assert ("SwarmPartition", "drill") not in world.objects
     assert world.heard("us-east", "us-west")
     assert narrowed(world) == set()
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from gossipswarm_operator.actions import Drop, Probe, Reset
+from gossipswarm_operator.actions import Drop
 from gossipswarm_operator.partition.model import SwarmPartition, parse
-from support.operator.world import World, is_settled, partition_source, ready_world
+from support.operator.world import is_settled, partition_source, ready_world
 
 
 def cut(**spec: Any) -> tuple[SwarmPartition, ...]:
@@ -14,34 +14,6 @@ def cut(**spec: Any) -> tuple[SwarmPartition, ...]:
     source = partition_source(**spec)
     source["metadata"]["uid"] = "uid-drill"
     return (parse({**source, "status": {"appliedAt": "2026-01-01T00:00:00.000Z"}}),)
-
-
-def heard_by(world: World, region: str) -> list[str] | None:
-    """Regions from which a region's policy allows gossip; None = all of the swarm."""
-    policy = world.objects["NetworkPolicy", f"demo-{region}"]
-    selector = policy["spec"]["ingress"][1]["from"][0]["podSelector"]
-    return selector["matchExpressions"][0]["values"] if "matchExpressions" in selector else None
-
-
-def test_partition_narrows_policies_until_it_ends():
-    world = ready_world()
-    world.partitions = cut()
-    world.reconcile()
-    assert heard_by(world, "us-east") == ["us-east"]
-    assert ("ConfigMap", "demo-cut") in world.objects
-    assert {type(action) for action in world.plan().actions} == {Probe, Reset}
-    world.partitions = ()
-    world.reconcile()
-    assert heard_by(world, "us-east") is None
-    assert ("ConfigMap", "demo-cut") not in world.objects
-
-
-def test_agent_mechanism_leaves_policies_alone():
-    world = ready_world()
-    world.partitions = cut(mechanism="Agent")
-    world.reconcile()
-    assert heard_by(world, "us-east") is None
-    assert ("ConfigMap", "demo-cut") in world.objects
 
 
 def test_leftover_drop_lists_are_cleared():
@@ -75,7 +47,8 @@ def test_updates_and_key_rotations_wait_for_the_end():
         made = world.reconcile()
     for name, agent in world.agents.items():
         assert (agent.pod.image, agent.keys[:1]) == before[name]
-    assert any("partition is over" in wait.message for wait in made.waits)
+    for kind in ("Progressing", "KeyringInSync"):
+        assert "waits until the partition is over" in world.message(kind)
     assert any(wait.reason == "KeyRotation" for wait in made.waits)
     world.partitions = ()
     world.settle()

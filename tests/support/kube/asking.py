@@ -32,9 +32,6 @@ class Api(Agents):
     async def keyring(self, agent: Agent) -> list[str]:
         return await self.ask(agent, AsyncClient.keyring)
 
-    async def install_key(self, agent: Agent, key: str) -> list[str]:
-        return await self.tell(agent, lambda client: client.keyring("install", key=key))
-
     async def read(self, agent: Agent, key: str) -> Value | None:
         return await self.ask(agent, lambda client: client.find(key))
 
