@@ -11,7 +11,6 @@ from charts import generate
 
 from support.chart import golden_objects, needs_helm, objects, of_kind, only, operator_environment
 
-CARRIED = generate.copies()
 SECRET_VERBS = {"get", "create", "patch", "delete", "update"}
 """What may be done to Secrets: nothing that lists what is there."""
 

@@ -37,7 +37,6 @@ from support.kube.reconciler import (
     all_made,
     condition,
     reconciler,
-    rights_count,
     swarm,
 )
 from support.waiting import until, wait_until
@@ -206,7 +205,8 @@ async def test_forbidden_secrets_are_reported_with_the_missing_binding(
         path = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{demo.namespace}/roles/operator"
         granted = [rule for group in groups for rule in rules[group]]
         cluster.request("PATCH", path, {"rules": granted}, MERGE)
-        rights_count(cluster, demo.namespace, with_secrets="swarms" in groups)
+        wanted = "swarms" in groups
+        wait_until(lambda: cluster.may(demo.namespace, "operator", "get", "secrets") is wanted)
 
     allow("watched")
     await demo.create(regions=NO_AGENTS)

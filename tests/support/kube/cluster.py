@@ -223,22 +223,14 @@ class Cluster:
     # --- requests -----------------------------------------------------------------------------
 
     def kubectl(
-        self,
-        *arguments: str,
-        stdin: str | None = None,
-        code: int | None = 0,
-        kubeconfig: Path | None = None,
+        self, *arguments: str, stdin: str | None = None, code: int | None = 0
     ) -> subprocess.CompletedProcess[str]:
-        """Run kubectl as the administrator, or as whom ``kubeconfig`` says.
+        """Run kubectl as the administrator.
 
         Raises KubeError if it does not end with ``code``; None = any.
         """
         done = subprocess.run(
-            [
-                self.programs / "kubectl",
-                f"--kubeconfig={kubeconfig or self.kubeconfig}",
-                *arguments,
-            ],
+            [self.programs / "kubectl", f"--kubeconfig={self.kubeconfig}", *arguments],
             input=stdin,
             capture_output=True,
             text=True,

@@ -17,7 +17,7 @@ until the event is set; None = let it through.
 """
 Choose = Callable[[str, str], Fault]
 """From method and path to a fault."""
-_REASONS: Final = {409: "Conflict", 410: "Expired", 422: "Invalid", 429: "TooManyRequests"}
+_REASONS: Final = {409: "Conflict", 410: "Expired", 429: "TooManyRequests"}
 
 
 class Proxy:
@@ -153,17 +153,3 @@ async def proxying(server: str) -> AsyncIterator[Proxy]:
             yield proxy
         finally:
             await runner.cleanup()
-
-
-def every(count: int, fault: Fault, methods: tuple[str, ...] = ()) -> Choose:
-    """Let each ``count``-th request of these methods (none = all) fail."""
-    seen = 0
-
-    def choose(method: str, path: str) -> Fault:
-        nonlocal seen
-        if methods and method not in methods:
-            return None
-        seen += 1
-        return fault if seen % count == 0 else None
-
-    return choose

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import yaml
 
@@ -31,7 +31,6 @@ from gossipswarm_operator.metrics import Metrics
 from gossipswarm_operator.reconcile import SwarmReconciler
 from support.kube.asking import Api
 from support.kube.cluster import Cluster
-from support.waiting import wait_until
 
 IMAGE = "registry.example/gossipswarm-agent:1.0.0"
 RULES = Path(gossipswarm_operator.__file__).with_name("rbac.yaml")
@@ -68,14 +67,6 @@ def make_account(cluster: Cluster, namespace: str) -> Path:
     return cluster.account(namespace, "operator", [rule for group in groups for rule in group])
 
 
-def rights_count(cluster: Cluster, namespace: str, *, with_secrets: bool = True) -> None:
-    """Wait until the API server goes by the account's role as it is now, which says this of Secrets."""
-    wait_until(lambda: cluster.may(namespace, "operator", "get", "secrets") is with_secrets)
-
-
-COMMON: Final = Common(IMAGE)
-
-
 class Calls:
     """What was called, by verb and resource."""
 
@@ -105,15 +96,13 @@ def _writes(call: tuple[str, str]) -> bool:
 
 
 @contextlib.asynccontextmanager
-async def reconciler(
-    account: Path, common: Common = COMMON, **options: Any
-) -> AsyncIterator[tuple[SwarmReconciler, Calls]]:
+async def reconciler(account: Path, **options: Any) -> AsyncIterator[tuple[SwarmReconciler, Calls]]:
     """A reconciler that looks when it is told to, and what it calls."""
     calls = Calls()
     configuration = await load_configuration(str(account))
     async with KubeClient(configuration, observe=calls) as kube, Api() as agents:
         events = Events(kube)
-        yield SwarmReconciler(kube, agents, events, Metrics(), common, **options), calls
+        yield SwarmReconciler(kube, agents, events, Metrics(), Common(IMAGE), **options), calls
 
 
 @contextlib.asynccontextmanager

@@ -16,7 +16,7 @@ from gossipswarm_client import NotConverged, Unreachable
 from gossipswarm_operator import names
 from gossipswarm_operator.actions import Action, Apply, Delete, Finish, Probe, Record
 from gossipswarm_operator.builders import Common
-from gossipswarm_operator.builders.ports import RANGES, OpenPorts
+from gossipswarm_operator.builders.ports import RANGES
 from gossipswarm_operator.client import Object
 from gossipswarm_operator.conditions import find, timestamp
 from gossipswarm_operator.metrics import Metrics
@@ -39,23 +39,15 @@ class OperatorKilled(Exception):
 class World:
     """A namespace with a swarm ``demo`` that has agents in these regions."""
 
-    def __init__(
-        self,
-        *regions: str,
-        enforces: bool = True,
-        per_region: int = 2,
-        ports: OpenPorts = RANGES,
-        ranges: bool = True,
-    ) -> None:
-        """``ports``: those that policies leave open. ``ranges``: the network supports ``endPort``."""
+    def __init__(self, *regions: str, enforces: bool = True, per_region: int = 2) -> None:
         self.now = START
         self.seconds = 0
         self.enforces = enforces
         """The network applies NetworkPolicies."""
         self.probe_seconds = 0.0
         """How long the next probe takes."""
-        self.ports = ports
-        self.ranges = ranges
+        self.ports = RANGES
+        """Those that policies leave open."""
         self.api = Server(lambda: self.now)
         self.objects, self.put = self.api.objects, self.api.put
         self.version, self.delete = self.api.version, self.api.remove
@@ -64,7 +56,6 @@ class World:
         """Open connections, from sender to receiver."""
         self._numbers = count()
         self.events: list[tuple[str, str]] = []
-        self.actions: list[Action] = []
         self.kills: set[object] | None = None
         """Set to have the operator killed after every action that is not in it yet."""
         self._passing: dict[tuple[str, str], bool] = {}
@@ -145,7 +136,7 @@ class World:
         """Whether policies allow a new connection."""
         there = [self.objects["Pod", each.name] for each in (source, target)]
         labels = {"kubernetes.io/metadata.name": NAMESPACE}
-        return passes(self.policies(), *there, protocol, port, labels, ranges=self.ranges)
+        return passes(self.policies(), *there, protocol, port, labels)
 
     def passes(self, source: Agent, target: Agent) -> bool:
         """Whether a new gossip connection opens."""
@@ -234,7 +225,6 @@ class World:
         ]
 
     def _did(self, action: Action) -> None:
-        self.actions.append(action)
         if self.kills is not None and (done := _identity(action)) not in self.kills:
             self.kills.add(done)
             raise OperatorKilled
@@ -370,25 +360,21 @@ class Agent:
         return swarm_report(self.name, self.region, members, partition=view)
 
     def pod(self) -> dict[str, Any]:
-        return agent_pod(self.region, self.name, self.address)
-
-
-def agent_pod(region: str, name: str, address: str, **labels: str) -> dict[str, Any]:
-    """The pod of an agent as the API server returns it."""
-    ports = [
-        {"name": "gossip-udp", "containerPort": PORT, "protocol": "UDP"},
-        {"name": "gossip-tcp", "containerPort": PORT, "protocol": "TCP"},
-        {"name": "api", "containerPort": 7601, "protocol": "TCP"},
-    ]
-    labels = {**names.agent_selector("demo", region), **labels}
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name, "namespace": NAMESPACE, "labels": labels},
-        "spec": {"containers": [{"name": "agent", "ports": ports}]},
-        "status": {
-            "podIP": address,
-            "phase": "Running",
-            "conditions": [{"type": "Ready", "status": "True"}],
-        },
-    }
+        """Its pod as the API server returns it."""
+        ports = [
+            {"name": "gossip-udp", "containerPort": PORT, "protocol": "UDP"},
+            {"name": "gossip-tcp", "containerPort": PORT, "protocol": "TCP"},
+            {"name": "api", "containerPort": 7601, "protocol": "TCP"},
+        ]
+        labels = names.agent_selector("demo", self.region)
+        return {
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": self.name, "namespace": NAMESPACE, "labels": labels},
+            "spec": {"containers": [{"name": "agent", "ports": ports}]},
+            "status": {
+                "podIP": self.address,
+                "phase": "Running",
+                "conditions": [{"type": "Ready", "status": "True"}],
+            },
+        }

@@ -16,22 +16,17 @@ def passes(
     protocol: str,
     port: int,
     namespace: Mapping[str, str],
-    *,
-    ranges: bool = True,
 ) -> bool:
-    """Whether a new connection passes between two pods of a namespace with these labels.
-
-    Without ``ranges`` the network ignores ``endPort`` and reads a range as its first port.
-    """
+    """Whether a new connection passes between two pods of a namespace with these labels."""
     leaving = [p for p in policies if _isolates(p, source, "Egress")]
     entering = [p for p in policies if _isolates(p, target, "Ingress")]
     may_leave = not leaving or any(
-        _lets(rule, "to", target, target, protocol, port, namespace, ranges)
+        _lets(rule, "to", target, target, protocol, port, namespace)
         for policy in leaving
         for rule in policy["spec"].get("egress", [])
     )
     may_enter = not entering or any(
-        _lets(rule, "from", source, target, protocol, port, namespace, ranges)
+        _lets(rule, "from", source, target, protocol, port, namespace)
         for policy in entering
         for rule in policy["spec"].get("ingress", [])
     )
@@ -45,22 +40,15 @@ def _isolates(policy: Json, pod: Json, kind: str) -> bool:
 
 
 def _lets(
-    rule: Json,
-    side: str,
-    peer: Json,
-    target: Json,
-    protocol: str,
-    port: int,
-    namespace: Json,
-    ranges: bool,
+    rule: Json, side: str, peer: Json, target: Json, protocol: str, port: int, namespace: Json
 ) -> bool:
     ports, peers = rule.get("ports", []), rule.get(side, [])
-    right_port = ports == [] or any(_has_port(p, target, protocol, port, ranges) for p in ports)
+    right_port = ports == [] or any(_has_port(p, target, protocol, port) for p in ports)
     right_peer = peers == [] or any(_is_peer(p, peer, namespace) for p in peers)
     return right_port and right_peer
 
 
-def _has_port(entry: Json, target: Json, protocol: str, port: int, ranges: bool) -> bool:
+def _has_port(entry: Json, target: Json, protocol: str, port: int) -> bool:
     if entry.get("protocol", "TCP") != protocol:
         return False
     if "port" not in entry:
@@ -72,8 +60,6 @@ def _has_port(entry: Json, target: Json, protocol: str, port: int, ranges: bool)
     ]
     if isinstance(entry["port"], str):
         return port in named
-    if not ranges:
-        return port == int(entry["port"])
     return port in range(entry["port"], entry.get("endPort", entry["port"]) + 1)
 
 

@@ -114,15 +114,6 @@ class World:
         """A SwarmConfig that exists."""
         return self.cluster.request("GET", CONFIGS.path(self.namespace, name))
 
-    def exists(self, name: str) -> bool:
-        """Whether there is such a SwarmConfig."""
-        try:
-            self.get(name)
-        except Refused as refused:
-            assert refused.status == 404, refused
-            return False
-        return True
-
     def remove(self, name: str) -> None:
         """Delete a SwarmConfig."""
         self.cluster.request("DELETE", CONFIGS.path(self.namespace, name))

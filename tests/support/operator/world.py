@@ -58,7 +58,6 @@ class Agent:
     pod: Pod
     keys: list[str]
     broken: bool = False
-    drained_until: datetime | None = None
     cut_by: str | None = None
     """Who told it to drop the traffic of other regions."""
 
