@@ -11,10 +11,17 @@ from typing import Any, Final
 
 import pytest
 
-from gossipswarm_operator.client import CONFIG_MAPS, PODS, SWARMS, KubeClient
+from gossipswarm_operator.client import CONFIG_MAPS, SWARMS, KubeClient
 from gossipswarm_operator.errors import ApiError
 from support.kube.cluster import Cluster
-from support.kube.injection import HOST, NAME, SECRET, installed, pod, sidecar_of
+from support.kube.injection import (
+    NAME,
+    SECRET,
+    installed,
+    is_injecting,
+    webhook_settings,
+)
+from support.kube.objects import existing, until_gone
 from support.kube.operator_crashes import crash_after_every_write, crashing_operators, steps
 from support.kube.operator_program import Program, by_way_of, program
 from support.kube.proxy import proxying
@@ -80,8 +87,7 @@ async def test_changes_lost_to_compaction_are_listed_again(
         proxy.choose = lambda method, path: None
 
         async def is_served() -> bool:
-            found = await admin.get(SWARMS, namespace, "demo")
-            assert found is not None
+            found = await existing(admin, SWARMS, namespace, "demo")
             return bool(found.get("status", {}).get("observedGeneration") == 1)
 
         await until(is_served)
@@ -122,8 +128,7 @@ async def test_a_terminating_namespace_is_reported(
         cluster.request("DELETE", f"/api/v1/namespaces/{namespace}")
         async with reconciler(account) as (operator, calls):
             delays = [await operator.reconcile((namespace, "demo")) or 0 for _ in range(3)]
-        found = await admin.get(SWARMS, namespace, "demo")
-        assert found is not None
+        found = await existing(admin, SWARMS, namespace, "demo")
         progressing = condition(found, "Progressing")
         assert (progressing["status"], progressing["reason"]) == ("False", "NamespaceTerminating")
         assert f"namespace {namespace} because it is being terminated" in progressing["message"]
@@ -131,11 +136,7 @@ async def test_a_terminating_namespace_is_reported(
         assert sum(v == "apply" and kind != "events" for v, kind in calls.seen) <= 3 * len(OWNED)
     finally:
         cluster.start_controllers()
-
-    async def is_gone() -> bool:
-        return await admin.get(SWARMS, namespace, "demo") is None
-
-    await until(is_gone)
+    await until_gone(admin, SWARMS, namespace, "demo")
 
 
 async def test_the_webhook_gets_its_certificate_though_operators_crash(
@@ -143,22 +144,12 @@ async def test_the_webhook_gets_its_certificate_though_operators_crash(
 ):
     """Here because webhooks belong to the whole cluster, and the operator may change only one by name."""
     port = free_port()
-    settings = {
-        "webhook_port": port,
-        "webhook_host": HOST,
-        "webhook_secret": SECRET,
-        "webhook_configuration": NAME,
-    }
+    settings = webhook_settings(port)
     await admin.create(swarm(namespace, regions=NO_AGENTS))
-
-    async def injects() -> bool:
-        made = await admin.create(pod(namespace, "probe"))
-        await admin.delete(PODS, namespace, "probe")
-        return sidecar_of(made) is not None
 
     with installed(cluster, namespace, port):
         async with crashing_operators(admin, account, namespace, tmp_path, **settings) as operators:
-            written = steps(await crash_after_every_write(operators, injects))
-    targets = [(write.method, write.target.rpartition("/")[2]) for write in written]
+            runs = await crash_after_every_write(operators, lambda: is_injecting(admin, namespace))
+    targets = [(write.method, write.target.rpartition("/")[2]) for write in steps(runs)]
     assert ("PATCH", NAME) in targets
     assert ("PATCH", SECRET) in targets

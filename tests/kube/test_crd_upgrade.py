@@ -10,6 +10,7 @@ import yaml
 
 from gossipswarm_operator.client import CONFIGS, EVENTS, SWARMS, KubeClient
 from support.kube.cluster import CRDS, Cluster, KubeError
+from support.kube.objects import existing, manifest
 from support.kube.reconciler import OWNED, reconciler, settled, swarm
 from support.waiting import until
 
@@ -97,27 +98,19 @@ async def test_swarms_survive_a_rollback_and_an_upgrade_of_the_crds(
         await settled(operator, key, 2)
         assert {verb for verb, kind in calls.writes if kind != "events"} <= {"patch"}
         before = await owned(admin, namespace)
-        await admin.create(
-            {
-                "apiVersion": "gossipswarm.io/v1alpha1",
-                "kind": "SwarmConfig",
-                "metadata": {"name": "settings", "namespace": namespace},
-                "spec": {"swarmRef": {"name": "demo"}, "prefix": "app", "data": {"ttl": 60}},
-            }
-        )
+        spec = {"swarmRef": {"name": "demo"}, "prefix": "app", "data": {"ttl": 60}}
+        await admin.create(manifest(CONFIGS, namespace, "settings", spec=spec))
 
         await install(cluster, admin, namespace, CRDS)
         assert {"PARTITION", "VERSION"} <= columns(cluster, namespace)
-        config = await admin.get(CONFIGS, namespace, "settings")
-        assert config is not None
+        config = await existing(admin, CONFIGS, namespace, "settings")
         assert config["spec"]["conflictPolicy"] == "Override"
         await settled(operator, key, 2)
         assert await owned(admin, namespace) == before
         calls.seen.clear()
         await settled(operator, key, 2)
         assert calls.writes == []
-    found = await admin.get(SWARMS, namespace, "demo")
-    assert found is not None
+    found = await existing(admin, SWARMS, namespace, "demo")
     assert found["spec"]["pdb"] == {"mode": "Enabled", "maxUnavailable": 1}, "2 was dropped"
     assert found["spec"]["networkPolicy"] == {"mode": "Enabled"}
     assert found["spec"]["reconciliation"] == "Active"

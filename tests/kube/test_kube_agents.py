@@ -16,6 +16,7 @@ from gossipswarm_client import GossipSwarmError
 from gossipswarm_operator.agents import Agent
 from gossipswarm_operator.client import SECRETS, SWARMS, KubeClient
 from support.kube.asking import Api, ask_all
+from support.kube.objects import existing
 from support.kube.podlet import Podlet
 from support.kube.reconciler import condition, swarm
 from support.kube.swarm import (
@@ -116,8 +117,7 @@ async def test_a_swarm_stays_converged_under_writes(
             calls.seen.clear()
 
             async def looked_often() -> bool:
-                found = await admin.get(SWARMS, namespace, "demo")
-                assert found is not None
+                found = await existing(admin, SWARMS, namespace, "demo")
                 now = condition(found, "Converged")
                 assert now["lastTransitionTime"] == before["lastTransitionTime"], now
                 return calls.seen.count(("get", "gossipswarms")) > 12

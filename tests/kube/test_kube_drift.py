@@ -18,6 +18,7 @@ from gossipswarm_operator.actions import Action, Apply
 from gossipswarm_operator.client import BY_KIND, CONFIG_MAPS, EVENTS, SECRETS, SERVICES, KubeClient
 from gossipswarm_operator.client import OWNED as KINDS
 from gossipswarm_operator.errors import ApiError
+from support.kube.objects import manifest
 from support.kube.reconciler import NO_AGENTS, reconciler, settled, swarm
 from support.operator.specs import SWARMS
 from support.waiting import until
@@ -45,10 +46,7 @@ async def create_everything(admin: KubeClient, namespace: str) -> None:
         (CONFIG_MAPS, "agents-hooks", {"hooks.yaml": "hooks: []"}),
         (SECRETS, "agents-tls", {"tls.crt": "", "tls.key": ""}),
     ):
-        metadata = {"name": name, "namespace": namespace}
-        await admin.create(
-            {"apiVersion": "v1", "kind": resource.kind, "metadata": metadata, "data": data}
-        )
+        await admin.create(manifest(resource, namespace, name, data=data))
     spec = SWARMS["everything"]
     term = {"matchExpressions": [{"key": "a", "operator": "In", "values": ["b"]}]}
     required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}

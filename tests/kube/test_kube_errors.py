@@ -18,7 +18,6 @@ from gossipswarm_operator.builders import Common
 from gossipswarm_operator.client import (
     EVENTS,
     STATEFUL_SETS,
-    SWARMS,
     KubeClient,
     load_configuration,
 )
@@ -35,10 +34,10 @@ from support.kube.reconciler import (
     RULES,
     Calls,
     all_made,
-    condition,
     reconciler,
     swarm,
 )
+from support.kube.swarm import says
 from support.waiting import until, wait_until
 
 pytestmark = pytest.mark.kube
@@ -67,21 +66,7 @@ class Demo:
 
     async def says(self, kind: str, *words: str) -> None:
         """Look until status, reason and message of a condition have all of these words."""
-        text = ""
-
-        async def holds() -> bool:
-            nonlocal text
-            await self.look()
-            found = await self.admin.get(SWARMS, self.namespace, "demo")
-            assert found is not None
-            said = condition(found, kind)
-            text = f"{said['status']} {said['reason']} {said['message']}"
-            return all(word in text for word in words)
-
-        try:
-            await until(holds)
-        except AssertionError:
-            raise AssertionError(f"{kind} does not say {words}, but {text!r}") from None
+        await says(self.admin, self.namespace, kind, *words, look=self.look)
 
     async def events(self, *words: str) -> list[dict[str, Any]]:
         """What was told of the swarm in these words."""

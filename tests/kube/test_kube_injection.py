@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import contextlib
 import datetime as dt
 import itertools
 import json
 import ssl
-import urllib.request
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +15,6 @@ import pytest
 from yarl import URL
 
 from gossipswarm_operator.client import (
-    LEASES,
     NAMESPACES,
     PODS,
     SECRETS,
@@ -27,9 +24,7 @@ from gossipswarm_operator.client import (
 )
 from gossipswarm_operator.errors import ApiError
 from gossipswarm_operator.events import utc_now
-from gossipswarm_operator.main import operate
 from gossipswarm_operator.narrowing import Parts, part_of
-from gossipswarm_operator.settings import Settings
 from support.kube.asking import Api
 from support.kube.cluster import Cluster
 from support.kube.injection import (
@@ -38,14 +33,16 @@ from support.kube.injection import (
     SECRET,
     configuration,
     event_of,
-    injected_soon,
     installed,
+    is_injecting,
     pod,
     sidecar_of,
     webhook,
+    webhook_settings,
 )
+from support.kube.operator_program import program
 from support.kube.podlet import Podlet
-from support.kube.reconciler import IMAGE, swarm
+from support.kube.reconciler import swarm
 from support.kube.swarm import SETTLED, addresses, operating, stands
 from support.ports import free_port
 from support.waiting import until
@@ -76,7 +73,7 @@ async def test_a_sidecar_keeps_the_file_of_its_application_up_to_date(
         webhook(account, namespace, port),
         Api() as api,
     ):
-        await injected_soon(admin, namespace)
+        await until(lambda: is_injecting(admin, namespace))
         await stands(admin, namespace, **SETTLED)
         (agent,) = await addresses(admin, namespace)
         await api.put(agent, "app.config", {"colour": "green"})
@@ -112,7 +109,7 @@ async def test_pods_and_jobs_get_a_sidecar_unless_they_opt_out(
     await admin.merge(NAMESPACES, "", namespace, restricted)
     await admin.create(swarm(namespace, api={"tls": {"secretName": "agents-tls"}}))
     async with webhook(account, namespace, port):
-        await injected_soon(admin, namespace)
+        await until(lambda: is_injecting(admin, namespace))
         asked = {"project": "app=/config/app.json", "access": "write"}
         sidecar = sidecar_of(await admin.create(pod(namespace, "everything", asked)))
         assert sidecar is not None
@@ -152,7 +149,7 @@ async def test_pods_with_invalid_requests_are_created_with_a_warning(
 ):
     await admin.create(swarm(namespace))
     async with webhook(account, namespace, port) as found:
-        await injected_soon(admin, namespace)
+        await until(lambda: is_injecting(admin, namespace))
         for label, path, reason, words in [
             ("demo", "/etc/app.json", "BadAnnotation", "gossipswarm.io/project"),
             ("dmeo", "/config/app.json", "NoSuchSwarm", "there is no GossipSwarm dmeo"),
@@ -211,7 +208,7 @@ async def test_certificates_are_rotated_without_missing_a_pod(
         await admin.merge(SECRETS, namespace, SECRET, {"data": None})
         await found.rotate(utc_now() - dt.timedelta(days=61))
         await found.serving.look()
-        await injected_soon(admin, namespace)
+        await until(lambda: is_injecting(admin, namespace))
         first = await asyncio.to_thread(ssl.get_server_certificate, (HOST, port))
         made, done = [], asyncio.Event()
 
@@ -223,15 +220,12 @@ async def test_certificates_are_rotated_without_missing_a_pod(
 
         making = asyncio.create_task(keep_making())
 
-        async def more() -> bool:
-            return len(made) > count + 10
-
         await found.rotate()
         await found.serving.look()
         served = await asyncio.to_thread(ssl.get_server_certificate, (HOST, port))
         assert served != first
         count = len(made)
-        await until(more)
+        await until(lambda: len(made) > count + 10)
         done.set()
         await making
         assert [each["metadata"]["name"] for each in made if sidecar_of(each) is None] == []
@@ -249,29 +243,10 @@ async def test_certificates_are_rotated_without_missing_a_pod(
 
 
 async def test_the_standby_serves_and_the_leader_reports_missed_pods(
-    admin: KubeClient, namespace: str, account: Path, port: int
+    admin: KubeClient, namespace: str, account: Path, port: int, tmp_path: Path
 ):
     await admin.create(swarm(namespace))
-    ports, pages = (port, free_port()), (free_port(), free_port())
-
-    def settings(number: int) -> Settings:
-        return Settings(
-            agent_image=IMAGE,
-            namespace=namespace,
-            pod=f"operator-{number}",
-            watch_namespaces=(namespace,),
-            http_port=pages[number],
-            kubeconfig=str(account),
-            lease_seconds=60.0,
-            webhook_port=ports[number],
-            webhook_host=HOST,
-            webhook_secret=SECRET,
-            webhook_configuration=NAME,
-        )
-
-    async def leader() -> str:
-        found = await admin.get(LEASES, namespace, "gossipswarm-operator")
-        return (found or {}).get("spec", {}).get("holderIdentity") or ""
+    ports = (port, free_port())
 
     async def trusted() -> list[dict[str, Any]] | None:
         found = (await admin.get(WEBHOOKS, "", NAME) or {})["webhooks"]
@@ -283,29 +258,23 @@ async def test_the_standby_serves_and_the_leader_reports_missed_pods(
             client["url"] = str(URL(client["url"]).with_port(where))
         await admin.merge(WEBHOOKS, "", NAME, {"webhooks": hooks})
 
-    def read(number: int, page: str) -> str:
-        with (
-            contextlib.suppress(OSError),
-            urllib.request.urlopen(f"http://127.0.0.1:{pages[number]}{page}", timeout=30) as answer,
-        ):
-            return answer.read().decode()
-        return ""
+    async with (
+        program(account, namespace, tmp_path, "first", **webhook_settings(ports[0])) as first,
+        program(account, namespace, tmp_path, "second", **webhook_settings(ports[1])) as second,
+    ):
 
-    async def ready() -> bool:
-        return all(["ok" in await asyncio.to_thread(read, n, "/readyz") for n in (0, 1)])
+        async def are_ready() -> bool:
+            statuses = [(await each.get("/readyz"))[0] for each in (first, second)]
+            return statuses == [200, 200] and (await first.leads() or await second.leads())
 
-    stopping = [asyncio.Event(), asyncio.Event()]
-    async with asyncio.TaskGroup() as group:
-        runs = [group.create_task(operate(settings(n), stopping[n])) for n in (0, 1)]
-        await until(leader)
-        leads = 0 if (await leader()).startswith("operator-0") else 1
-        await until(ready)
-        await asked_at(ports[1 - leads])
+        await until(are_ready)
+        leader, standby = (first, second) if await first.leads() else (second, first)
+        await asked_at(ports[0] if standby is first else ports[1])
         injected = 'reviewed_pods_total{outcome="injected"}'
 
         async def answered() -> bool:
-            await injected_soon(admin, namespace)
-            return injected in await asyncio.to_thread(read, 1 - leads, "/metrics")
+            await until(lambda: is_injecting(admin, namespace))
+            return injected in (await standby.get("/metrics"))[1]
 
         await until(answered)
         part = part_of(await admin.create(pod(namespace, "narrow", {"prefixes": "app"})))
@@ -329,9 +298,7 @@ async def test_the_standby_serves_and_the_leader_reports_missed_pods(
         wanted = f'uninjected_pods{{namespace="{namespace}",reason="NotInjected"}} 1.0'
 
         async def counted() -> bool:
-            return wanted in await asyncio.to_thread(read, leads, "/metrics")
+            return wanted in (await leader.get("/metrics"))[1]
 
         await until(counted)
-        for told in stopping:
-            told.set()
-        assert [await run for run in runs] == [0, 0]
+        assert await standby.terminated() == await leader.terminated() == 0

@@ -23,10 +23,10 @@ from gossipswarm_operator.client import (
 from support.kube import gossipctl
 from support.kube.asking import Api, ask_all
 from support.kube.cluster import Cluster
-from support.kube.objects import becomes
+from support.kube.objects import becomes, existing, manifest, until_gone
 from support.kube.operator_program import program
 from support.kube.podlet import Podlet
-from support.kube.reconciler import condition, swarm
+from support.kube.reconciler import condition, regions, swarm
 from support.kube.swarm import SETTLED, addresses, change, operating, stands
 from support.waiting import until
 
@@ -35,22 +35,13 @@ pytestmark = pytest.mark.kube
 IN_FORCE = {"Applied": "True", "Healed": "False/InForce"}
 
 
-def regions(**replicas: int) -> list[dict[str, Any]]:
-    return [{"name": name.replace("_", "-"), "replicas": n} for name, n in replicas.items()]
-
-
 EMPTY = regions(us_east=0, us_west=0)
 
 
 async def create(admin: KubeClient, namespace: str, name: str = "drill", **spec: Any) -> None:
     """Cut us-east off from the rest."""
-    body = {
-        "apiVersion": "gossipswarm.io/v1alpha1",
-        "kind": "SwarmPartition",
-        "metadata": {"name": name, "namespace": namespace},
-        "spec": {"swarmRef": {"name": "demo"}, "groups": [["us-east"]], **spec},
-    }
-    await admin.create(body)
+    spec = {"swarmRef": {"name": "demo"}, "groups": [["us-east"]], **spec}
+    await admin.create(manifest(PARTITIONS, namespace, name, spec=spec))
 
 
 async def said(
@@ -59,8 +50,7 @@ async def said(
     """Wait until the conditions are as wanted, each ``Status`` or ``Status/Reason``; the object then."""
 
     async def holds() -> Any:
-        found = await admin.get(PARTITIONS, namespace, name)
-        assert found is not None
+        found = await existing(admin, PARTITIONS, namespace, name)
         told = {
             each["type"]: f"{each['status']}/{each['reason']}/"
             for each in (found.get("status") or {}).get("conditions") or ()
@@ -75,11 +65,7 @@ async def said(
 async def healed(admin: KubeClient, namespace: str) -> None:
     """Delete the partition and wait until no policy cuts regions off any more."""
     await admin.delete(PARTITIONS, namespace, "drill")
-
-    async def is_undone() -> bool:
-        return await of_partitions(admin, namespace) == set()
-
-    await until(is_undone)
+    await becomes(lambda: of_partitions(admin, namespace), set())
 
 
 async def policies(admin: KubeClient, namespace: str, labels: str = "") -> set[str]:
@@ -102,8 +88,7 @@ async def whole(admin: KubeClient, namespace: str, api: Api) -> None:
     """Wait until nothing of a partition is left in policies, ConfigMaps and agents."""
 
     async def nothing_left() -> bool:
-        baseline = await admin.get(NETWORK_POLICIES, namespace, "demo-us-east")
-        assert baseline is not None
+        baseline = await existing(admin, NETWORK_POLICIES, namespace, "demo-us-east")
         (_, gossip) = baseline["spec"]["ingress"]
         # Also of the swarm's own reconcile, which may have looked before the partition was undone.
         return (
@@ -210,8 +195,7 @@ async def test_regions_can_be_added_and_removed_during_a_partition(
         await grouped("us-east | eu-central,us-west")
         narrowed = {"demo-us-east", "demo-us-west", "demo-eu-central"}
         assert await of_partitions(admin, namespace) == narrowed
-        found = await admin.get(CONFIG_MAPS, namespace, "demo-cut")
-        assert found is not None
+        found = await existing(admin, CONFIG_MAPS, namespace, "demo-cut")
         assert "eu-central|us-east" in found["data"]["cut.yaml"]
 
         # Of two regions that are removed, one can hand its writes over, the other not before the partition ends.
@@ -219,26 +203,14 @@ async def test_regions_can_be_added_and_removed_during_a_partition(
         await api.put(last, "last", "words")
         await change(admin, namespace, regions=regions(us_west=1))
         await grouped("us-east | us-west")
-
-        async def left() -> bool:
-            return await admin.get(NETWORK_POLICIES, namespace, "demo-eu-central") is None
-
-        await until(left)
+        await until_gone(admin, NETWORK_POLICIES, namespace, "demo-eu-central")
         assert await admin.get(PODS, namespace, "demo-us-east-0") is not None
         await healed(admin, namespace)
-
-        async def handed_over() -> bool:
-            return await admin.get(STATEFUL_SETS, namespace, "demo-us-east") is None
-
-        await until(handed_over)
+        await until_gone(admin, STATEFUL_SETS, namespace, "demo-us-east")
         (kept,) = [a for a in await addresses(admin, namespace) if a.region == "us-west"]
         assert (await api.read(kept, "last")).value == "words"
         await stands(admin, namespace, **SETTLED, Partitioned="False")
-
-        async def nothing_left() -> bool:
-            return await policies(admin, namespace) == {"demo-us-west"}
-
-        await until(nothing_left)
+        await becomes(lambda: policies(admin, namespace), {"demo-us-west"})
 
 
 # --- without agents -------------------------------------------------------------------------------
@@ -265,11 +237,8 @@ async def test_a_partition_ends_with_its_swarm_and_its_namespace(
         await said(admin, namespace, "second", Applied="True")
 
     # Nothing of ours keeps a namespace, whatever becomes of the operator's rights in it.
-    async def is_gone() -> bool:
-        return await admin.get(NAMESPACES, "", namespace) is None
-
     await admin.delete(NAMESPACES, "", namespace)
-    await until(is_gone)
+    await until_gone(admin, NAMESPACES, "", namespace)
 
 
 async def test_the_program_heals_what_expired_while_it_was_down(

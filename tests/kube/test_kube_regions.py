@@ -22,8 +22,9 @@ from gossipswarm_operator.client import (
     KubeClient,
 )
 from support.kube.asking import Api
+from support.kube.objects import becomes
 from support.kube.podlet import Podlet
-from support.kube.reconciler import IMAGE, followed, swarm
+from support.kube.reconciler import IMAGE, followed, regions, swarm
 from support.kube.swarm import (
     SETTLED,
     addresses,
@@ -38,10 +39,6 @@ from support.kube.swarm import (
 from support.waiting import until
 
 pytestmark = pytest.mark.kube
-
-
-def regions(**replicas: int) -> list[dict[str, Any]]:
-    return [{"name": name.replace("_", "-"), "replicas": n} for name, n in replicas.items()]
 
 
 async def claims(admin: KubeClient, namespace: str) -> set[str]:
@@ -163,11 +160,7 @@ async def test_a_swarm_without_agents_comes_back_with_its_data(
         await change(admin, namespace, regions=regions(us_east=0, eu_west=0))
         await stands(admin, namespace, Ready="True", Available="False", Progressing="False")
         await says(admin, namespace, "Available", "NoAgents")
-
-        async def are_gone() -> bool:
-            return await uids(admin, namespace) == {}
-
-        await until(are_gone)
+        await becomes(lambda: uids(admin, namespace), {})
         wanted = {"regions": regions(us_east=1, eu_west=1), "storage": {"retention": "Delete"}}
         await change(admin, namespace, **wanted)
         await stands(admin, namespace, **SETTLED, Available="True")
@@ -175,8 +168,4 @@ async def test_a_swarm_without_agents_comes_back_with_its_data(
 
         await change(admin, namespace, regions=regions(us_east=1))
         await until(lambda: gone(admin, namespace, "eu-west"))
-
-        async def is_deleted() -> bool:
-            return await claims(admin, namespace) == {"data-demo-us-east-0"}
-
-        await until(is_deleted)
+        await becomes(lambda: claims(admin, namespace), {"data-demo-us-east-0"})

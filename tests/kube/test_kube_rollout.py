@@ -16,6 +16,7 @@ from gossipswarm_operator.keyring import Key
 from support.certificates import Certificate
 from support.kube.asking import Api, ask_all
 from support.kube.load import under_load
+from support.kube.objects import becomes, existing
 from support.kube.podlet import Podlet
 from support.kube.reconciler import IMAGE, followed, swarm
 from support.kube.swarm import SETTLED, addresses, change, operating, rests, says, stands, uids
@@ -158,11 +159,7 @@ async def test_agents_take_renewed_certificates_without_restart(
         # The operator cannot ask agents that still serve by the old authority.
         before = await uids(admin, namespace)
         await put(admin, namespace, secret_of(other))
-
-        async def is_renewed() -> bool:
-            return await served_by(other) == 2
-
-        await until(is_renewed)
+        await becomes(lambda: served_by(other), 2)
         await stands(admin, namespace, **SETTLED)
 
         await admin.delete(SECRETS, namespace, "certificate")
@@ -203,6 +200,5 @@ async def test_agents_follow_the_users_own_keys(
         for keys in ((old, new), (new, old), (new,)):
             await hold(*keys)
         assert await uids(admin, namespace) == before
-        mine = await admin.get(SECRETS, namespace, "ours")
-        assert mine is not None
+        mine = await existing(admin, SECRETS, namespace, "ours")
         assert len(mine["metadata"]["managedFields"]) == 1, "nobody else wrote to it"

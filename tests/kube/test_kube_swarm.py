@@ -20,6 +20,7 @@ from gossipswarm_operator.client import (
     KubeClient,
 )
 from support.kube.cluster import Cluster, Refused
+from support.kube.objects import becomes, existing, until_gone
 from support.kube.reconciler import (
     NO_AGENTS,
     OWNED,
@@ -43,13 +44,11 @@ async def test_a_minimal_spec_creates_everything_once(
     async with reconciler(account) as (operator, calls):
         await settled(operator, key)
         for resource, name in OWNED:
-            found = await admin.get(resource, namespace, name)
-            assert found is not None, name
+            found = await existing(admin, resource, namespace, name)
             assert found["metadata"]["ownerReferences"][0]["kind"] == "GossipSwarm"
 
         async def controllers_are_done() -> bool:
-            made = await admin.get(STATEFUL_SETS, namespace, "demo-us-east")
-            assert made is not None
+            made = await existing(admin, STATEFUL_SETS, namespace, "demo-us-east")
             pods = await admin.list_all(PODS, namespace)
             return len(pods) == made["status"].get("replicas") == 3
 
@@ -58,8 +57,7 @@ async def test_a_minimal_spec_creates_everything_once(
         calls.seen.clear()
         await settled(operator, key, 3)
         assert calls.writes == []
-    found = await admin.get(SWARMS, namespace, "demo")
-    assert found is not None
+    found = await existing(admin, SWARMS, namespace, "demo")
     assert condition(found, "Ready")["reason"] == "AgentsNotReady"
     assert len(found["status"]["conditions"]) == 8
 
@@ -80,10 +78,7 @@ async def test_autoscalers_count_the_agents_of_one_region(
             selected = await admin.list_all(PODS, namespace, labels=selector)
             return {scale["spec"]["replicas"], scale["status"]["replicas"], len(selected)}
 
-        async def agree() -> bool:
-            return await counts() == {2}
-
-        await until(agree)
+        await becomes(counts, {2})
 
 
 async def test_deleted_objects_are_recreated(admin: KubeClient, namespace: str, account: Path):
@@ -102,8 +97,7 @@ async def test_deleted_objects_are_recreated(admin: KubeClient, namespace: str, 
         # The garbage collector deletes what has an owner that does not exist.
         before = set()
         for resource, name in OWNED:
-            found = await admin.get(resource, namespace, name)
-            assert found is not None
+            found = await existing(admin, resource, namespace, name)
             before.add(found["metadata"]["uid"])
             (owner,) = found["metadata"]["ownerReferences"]
             metadata = {"ownerReferences": [{**owner, "uid": "nobody"}]}
@@ -128,8 +122,7 @@ async def test_lost_tokens_and_broken_keys_are_replaced(
         calls.seen.clear()
         await operator.reconcile((namespace, "demo"))
         assert calls.writes == []
-        found = await admin.get(SECRETS, namespace, name)
-        assert found is not None
+        found = await existing(admin, SECRETS, namespace, name)
         return dict(found["data"])
 
     await admin.create(swarm(namespace, regions=NO_AGENTS))
@@ -185,8 +178,7 @@ async def test_objects_of_somebody_else_are_named_and_left_alone(
     await admin.create(swarm(namespace, regions=NO_AGENTS))
     async with reconciler(account) as (operator, calls):
         await settled(operator, key, 2)
-        found = await admin.get(SWARMS, namespace, "demo")
-        assert found is not None
+        found = await existing(admin, SWARMS, namespace, "demo")
         assert condition(found, "Ready")["reason"] == "NotCreated"
         progressing = condition(found, "Progressing")
         assert (progressing["status"], progressing["reason"]) == ("False", "NameTaken")
@@ -200,8 +192,7 @@ async def test_objects_of_somebody_else_are_named_and_left_alone(
         assert set(calls.writes) <= {("apply", "events")}
         for before in theirs:
             resource, name = BY_KIND[before["kind"]], before["metadata"]["name"]
-            after = await admin.get(resource, namespace, name)
-            assert after is not None
+            after = await existing(admin, resource, namespace, name)
             for part in ("spec", "data"):
                 assert after.get(part) == before.get(part)
             assert after["metadata"]["labels"] == before["metadata"]["labels"]
@@ -235,8 +226,7 @@ async def test_volumes_left_by_a_former_swarm_do_not_shrink(
 ):
     async def says(reason: str) -> str:
         await settled(operator, key, 3)
-        found = await admin.get(SWARMS, namespace, "demo")
-        assert found is not None
+        found = await existing(admin, SWARMS, namespace, "demo")
         progressing = condition(found, "Progressing")
         assert (progressing["status"], progressing["reason"]) == ("False", reason)
         return str(progressing["message"])
@@ -247,11 +237,7 @@ async def test_volumes_left_by_a_former_swarm_do_not_shrink(
         await says("UpToDate")
         before = await admin.get(STATEFUL_SETS, namespace, "demo-us-east")
         await admin.delete(SWARMS, namespace, "demo", propagation="Orphan")
-
-        async def is_gone() -> bool:
-            return await admin.get(SWARMS, namespace, "demo") is None
-
-        await until(is_gone)
+        await until_gone(admin, SWARMS, namespace, "demo")
         await admin.create(swarm(namespace, regions=NO_AGENTS, storage={"size": "1Gi"}))
         assert "they have 2Gi and cannot become 1Gi" in await says("StorageImmutable")
         calls.seen.clear()

@@ -11,6 +11,7 @@ import pytest
 from gossipswarm_operator.client import EVENTS, STATEFUL_SETS, VOLUME_CLAIMS, KubeClient
 from support.kube.cluster import Cluster
 from support.kube.load import under_load
+from support.kube.objects import until_gone
 from support.kube.podlet import Podlet
 from support.kube.reconciler import swarm
 from support.kube.swarm import SETTLED, change, operating, rests, says, stands, uids
@@ -106,11 +107,7 @@ async def replace_by_hand(admin: KubeClient, namespace: str) -> dict[str, Any]:
     """Put another StatefulSet over the same pods, as somebody might."""
     found = await stateful_set(admin, namespace)
     await admin.delete(STATEFUL_SETS, namespace, "demo-us-east", propagation="Orphan")
-
-    async def is_gone() -> bool:
-        return await admin.get(STATEFUL_SETS, namespace, "demo-us-east") is None
-
-    await until(is_gone)
+    await until_gone(admin, STATEFUL_SETS, namespace, "demo-us-east")
     kept = ("name", "namespace", "labels", "annotations", "ownerReferences")
     metadata = {name: found["metadata"][name] for name in kept}
     spec = {**found["spec"], "podManagementPolicy": "OrderedReady"}

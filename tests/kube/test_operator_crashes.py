@@ -13,6 +13,7 @@ from gossipswarm_operator.keyring import read_ring
 from support.kube.asking import Api, ask_all
 from support.kube.cluster import Cluster
 from support.kube.load import under_load
+from support.kube.objects import existing, manifest
 from support.kube.operator_crashes import (
     Operators,
     Write,
@@ -62,14 +63,12 @@ def repeated(runs: list[list[Write]]) -> list[Write]:
 
 
 async def is_settled(admin: KubeClient, namespace: str) -> bool:
-    found = await admin.get(SWARMS, namespace, "demo")
-    assert found is not None
+    found = await existing(admin, SWARMS, namespace, "demo")
     return is_as_wanted(found, SETTLED)
 
 
 async def ring(admin: KubeClient, namespace: str) -> tuple[str, ...]:
-    secret = await admin.get(SECRETS, namespace, "demo-keyring")
-    assert secret is not None
+    secret = await existing(admin, SECRETS, namespace, "demo-keyring")
     return read_ring(secret).ids
 
 
@@ -88,16 +87,14 @@ async def test_crashes_while_a_swarm_is_created_configured_and_deleted(
     name = "demo-settings"
 
     async def is_delivered() -> bool:
-        found = await admin.get(CONFIGS, namespace, name)
-        assert found is not None
+        found = await existing(admin, CONFIGS, namespace, name)
         if found.get("status", {}).get("observedGeneration") != found["metadata"]["generation"]:
             return False
         return bool(condition(found, "Converged")["status"] == "True")
 
     async def is_removed() -> bool:
         """Its keys, too: the swarm knows it until then."""
-        found = await admin.get(SWARMS, namespace, "demo")
-        assert found is not None
+        found = await existing(admin, SWARMS, namespace, "demo")
         return name not in (found["status"].get("configs") or {})
 
     async def held() -> list[Any]:
@@ -116,15 +113,8 @@ async def test_crashes_while_a_swarm_is_created_configured_and_deleted(
     assert len(steps(runs)) >= len(OWNED), "a crash after each object"
 
     async with under_load(admin, namespace):
-        data = {"ttl": 60, "host": "a"}
-        await admin.create(
-            {
-                "apiVersion": CONFIGS.api_version,
-                "kind": CONFIGS.kind,
-                "metadata": {"name": name, "namespace": namespace},
-                "spec": {"swarmRef": {"name": "demo"}, "prefix": "app", "data": data},
-            }
-        )
+        spec = {"swarmRef": {"name": "demo"}, "prefix": "app", "data": {"ttl": 60, "host": "a"}}
+        await admin.create(manifest(CONFIGS, namespace, name, spec=spec))
         assert await crash_after_every_write(operators, is_delivered)
         assert await held() == [(60, 1)] * 2
         changes = {"spec": {"data": {"ttl": 61, "host": None}}}

@@ -24,6 +24,7 @@ from gossipswarm_operator.errors import ApiError
 from gossipswarm_operator.leader import Leadership
 from support.kube.asking import Api
 from support.kube.cluster import Cluster
+from support.kube.objects import existing, manifest
 from support.kube.operator_program import by_way_of, program
 from support.kube.proxy import Fault, proxying
 from support.kube.reconciler import NO_AGENTS, OWNED, all_made, swarm
@@ -33,8 +34,7 @@ pytestmark = pytest.mark.kube
 
 
 async def lease(admin: KubeClient, namespace: str) -> dict[str, Any]:
-    found = await admin.get(LEASES, namespace, "gossipswarm-operator")
-    assert found is not None
+    found = await existing(admin, LEASES, namespace, "gossipswarm-operator")
     return dict(found["spec"])
 
 
@@ -117,8 +117,7 @@ async def test_the_leader_stops_writing_before_another_leads(
 ):
     seconds = 9.0
     agent = Agent("demo-us-east-0", "us-east", "http://127.0.0.1:9", "token")
-    metadata = {"name": "written", "namespace": namespace}
-    body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
+    body = manifest(CONFIG_MAPS, namespace, "written")
     configuration = await load_configuration(str(account))
     async with KubeClient(configuration) as elector:
         first, second = (

@@ -8,13 +8,14 @@ from __future__ import annotations
 import json
 import time
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import pytest
 
-from gossipswarm_operator.client import CONFIG_MAPS, SECRETS, KubeClient
+from gossipswarm_operator.client import CONFIG_MAPS, NETWORK_POLICIES, PODS, SECRETS, KubeClient
 from support.kube.cluster import Cluster
 from support.kube.many_swarms import Spent, are_made, at_rest, create_swarms
+from support.kube.objects import manifest
 from support.kube.operator_program import by_way_of, program
 from support.kube.proxy import Fault, proxying
 from support.kube.reconciler import (
@@ -105,15 +106,7 @@ async def test_broken_watches_resume_without_a_storm_of_requests(
         await running.rests()
         looks = proxy.told("gossipswarms/demo")
         policy = {"podSelector": {}, "ingress": [{"ports": [{"port": 7600}]}]}
-        metadata = {"name": "open", "namespace": namespace}
-        await admin.create(
-            {
-                "apiVersion": "networking.k8s.io/v1",
-                "kind": "NetworkPolicy",
-                "metadata": metadata,
-                "spec": policy,
-            }
-        )
+        await admin.create(manifest(NETWORK_POLICIES, namespace, "open", spec=policy))
         await until(lambda: proxy.told("gossipswarms/demo") > looks)
         assert running.process.poll() is None
 
@@ -157,9 +150,9 @@ async def test_what_others_run_does_not_reach_the_operator(
     size, count = 200_000, 20
     container = {"name": "app", "image": "app", "env": [{"name": "A", "value": "a" * size}]}
     for number in range(count):
-        metadata = {"name": f"foreign-{number}", "namespace": namespace}
-        await admin.create(_object("Pod", metadata, spec={"containers": [container]}))
-        await admin.create(_object("ConfigMap", metadata, data={"a": "a" * size}))
+        name = f"foreign-{number}"
+        await admin.create(manifest(PODS, namespace, name, spec={"containers": [container]}))
+        await admin.create(manifest(CONFIG_MAPS, namespace, name, data={"a": "a" * size}))
     async with (
         proxying(cluster.server) as proxy,
         program(by_way_of(proxy.url, account), namespace, tmp_path) as running,
@@ -169,10 +162,6 @@ async def test_what_others_run_does_not_reach_the_operator(
         await running.rests()
         await until(lambda: proxy.open_watches == WATCHED)
         assert proxy.answered < size * count / 2
-
-
-def _object(kind: str, metadata: dict[str, str], **content: object) -> dict[str, Any]:
-    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, **content}
 
 
 COUNT: Final = 20

@@ -21,6 +21,7 @@ from gossipswarm_operator.swarmconfig.following import Following
 from gossipswarm_operator.watching import Watches
 from support.agent.agents import put
 from support.kube.cluster import Cluster
+from support.kube.objects import until_gone
 from support.operator.swarmconfig_world import World, world
 from support.waiting import until
 
@@ -107,11 +108,7 @@ async def test_swarmconfigs_do_not_block_namespace_deletion(demo: World, admin: 
     demo.apply("settings", data={"a": 1})
     await demo.converged()
     await admin.delete(NAMESPACES, "", demo.namespace)
-
-    async def is_gone() -> bool:
-        return await admin.get(NAMESPACES, "", demo.namespace) is None
-
-    await until(is_gone)
+    await until_gone(admin, NAMESPACES, "", demo.namespace)
 
 
 async def test_sources_are_merged_and_their_versions_told(demo: World) -> None:

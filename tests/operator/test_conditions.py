@@ -11,7 +11,7 @@ from gossipswarm_operator import conditions, model, planner, status
 from gossipswarm_operator.apply import Result
 from gossipswarm_operator.builders import Common
 from gossipswarm_operator.conditions import Condition, Transition, false, find, true
-from support.operator.world import IMAGE, START, World, ready_world, swarm_source
+from support.operator.world import IMAGE, START, World, swarm_source
 
 
 @pytest.mark.parametrize(
@@ -45,8 +45,7 @@ def ready(world: World, **observed: object) -> tuple[str, str]:
     return found["reason"], found["message"]
 
 
-def test_ready_condition_explains_the_cause():
-    world = ready_world()
+def test_ready_condition_explains_the_cause(world):
     pods = tuple(
         msgspec.structs.replace(pod, ready=False, trouble="ErrImagePull: no such image")
         for pod in world.observe().pods

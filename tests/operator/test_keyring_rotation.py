@@ -20,8 +20,7 @@ def steps(world) -> list[str]:
     return [action.step for action in world.actions if isinstance(action, ChangeKey)]
 
 
-def test_rotation_installs_then_uses_then_removes():
-    world = ready_world()
+def test_rotation_installs_then_uses_then_removes(world):
     old = world.observe().ring.primary
     world.change(encryption={"rotation": {"generation": 1}})
     seen = []
@@ -47,8 +46,7 @@ def test_new_swarm_starts_at_its_generation():
     assert is_settled(world.plan())
 
 
-def test_rotation_waits_for_silent_agents():
-    world = ready_world()
+def test_rotation_waits_for_silent_agents(world):
     world.agents["demo-us-east-1"].broken = True
     world.change(encryption={"rotation": {"generation": 1}})
     for _ in range(5):
@@ -60,8 +58,7 @@ def test_rotation_waits_for_silent_agents():
     assert world.observe().ring.generation == 1
 
 
-def test_rotation_pauses_during_a_partition():
-    world = ready_world()
+def test_rotation_pauses_during_a_partition(world):
     world.change(encryption={"rotation": {"generation": 1}})
     while not is_settled(world.reconcile(killed=True)):
         world.groups = [["us-east"], ["eu-west"]]
@@ -74,8 +71,7 @@ def test_rotation_pauses_during_a_partition():
     assert len(world.observe().ring.keys) == 1
 
 
-def test_agent_restarted_with_old_keys_is_corrected():
-    world = ready_world()
+def test_agent_restarted_with_old_keys_is_corrected(world):
     old = world.observe().ring.primary
     world.change(encryption={"rotation": {"generation": 1}})
     world.settle()
@@ -86,15 +82,13 @@ def test_agent_restarted_with_old_keys_is_corrected():
     assert world.agents["demo-us-east-0"].keys == [new]
 
 
-def test_unknown_keys_are_removed():
-    world = ready_world()
+def test_unknown_keys_are_removed(world):
     world.agents["demo-us-east-0"].keys.append("unknown")
     world.settle()
     assert world.agents["demo-us-east-0"].keys == [world.observe().ring.primary]
 
 
-def test_deleted_keyring_secret_is_replaced():
-    world = ready_world()
+def test_deleted_keyring_secret_is_replaced(world):
     old = world.observe().ring.primary
     del world.objects["Secret", "demo-keyring"]
     world.settle()

@@ -57,8 +57,7 @@ def test_deleted_objects_are_recreated():
         assert identity[0] == "Secret" or f"Created {' '.join(identity)}" in applied(world)
 
 
-def test_only_drift_of_our_own_fields_is_repaired():
-    world = ready_world()
+def test_only_drift_of_our_own_fields_is_repaired(world):
     world.objects["Service", "demo"]["metadata"]["annotations"]["example.com/mine"] = "yes"
     world.objects["Service", "demo"]["spec"]["sessionAffinity"] = "None"
     assert is_settled(world.plan())
@@ -72,8 +71,7 @@ def test_only_drift_of_our_own_fields_is_repaired():
     assert all(isinstance(action, Apply) for action in world.plan().actions)
 
 
-def test_parameters_change_without_a_restart():
-    world = ready_world()
+def test_parameters_change_without_a_restart(world):
     revision = {a.pod.revision for a in world.agents.values()}
     world.change(gossip={"fanout": 5, "antiEntropyInterval": "30s"})
     world.settle()
@@ -95,8 +93,7 @@ def test_live_changes_last_unless_the_spec_sets_the_parameter():
     assert [type(a) for a in world.actions] == [ChangeSettings]
 
 
-def test_scaling_up_declares_agents_before_creating_them():
-    world = ready_world()
+def test_scaling_up_declares_agents_before_creating_them(world):
     world.change(replicasPerRegion=5)
     world.settle()
     assert len(world.agents) == 10
@@ -105,8 +102,7 @@ def test_scaling_up_declares_agents_before_creating_them():
     assert kinds.index("ConfigMap") < kinds.index("StatefulSet")
 
 
-def test_scaling_down_drains_agents_first():
-    world = ready_world()
+def test_scaling_down_drains_agents_first(world):
     world.change(replicasPerRegion=1)
     world.settle()
     assert sorted(world.agents) == ["demo-eu-west-0", "demo-us-east-0"]
@@ -145,8 +141,7 @@ def test_an_agent_that_never_answers_can_be_scaled_away():
     assert world.now - asked > timedelta(minutes=10), "spec.update.timeout"
 
 
-def test_removing_a_region_drains_its_agents_first():
-    world = ready_world()
+def test_removing_a_region_drains_its_agents_first(world):
     world.change(regions=[{"name": "us-east"}])
     world.settle()
     assert not pods_of(world, "eu-west")
@@ -166,8 +161,7 @@ def token(part: Part, world: World) -> str:
     return part.token(*(world.observe().tokens[name] for name in ("read", "write")))
 
 
-def test_sidecars_have_tokens_for_their_parts():
-    world = ready_world()
+def test_sidecars_have_tokens_for_their_parts(world):
     app, web = Part("read", ("app",)), Part("write", ("web", "shop"))
     world.parts = frozenset([app])
     world.settle()
@@ -194,8 +188,7 @@ def test_tokens_that_no_sidecar_needs_stay_until_there_are_many(monkeypatch):
         assert narrowed(world).keys() == {Part("read", (name,)).name for name in kept}
 
 
-def test_paused_swarm_is_left_alone():
-    world = ready_world()
+def test_paused_swarm_is_left_alone(world):
     world.change(reconciliation="Paused", replicasPerRegion=1)
     stateful_set(world, "us-east")["spec"]["replicas"] = 3
     del world.objects["Service", "demo"]
@@ -210,8 +203,7 @@ def test_paused_swarm_is_left_alone():
     assert ("Service", "demo") in world.objects
 
 
-def test_growing_volumes_keeps_the_pods():
-    world = ready_world()
+def test_growing_volumes_keeps_the_pods(world):
     before = {name: agent.pod.uid for name, agent in world.agents.items()}
     world.change(storage={"size": "2Gi"})
     world.settle()
@@ -255,8 +247,7 @@ def test_failed_volume_resize_is_reported_until_it_succeeds(status, said):
     assert world.condition("Progressing") == ("False", "UpToDate")
 
 
-def test_disabled_budgets_and_policies_are_deleted():
-    world = ready_world()
+def test_disabled_budgets_and_policies_are_deleted(world):
     world.change(pdb={"mode": "Disabled"}, networkPolicy={"mode": "Disabled"})
     world.settle()
     assert not {"PodDisruptionBudget", "NetworkPolicy"} & {kind for kind, _ in world.objects}

@@ -33,8 +33,7 @@ def partition(world: World, region: str) -> int:
     return found["spec"]["updateStrategy"]["rollingUpdate"]["partition"]
 
 
-def test_updates_wait_for_other_swarms():
-    world = ready_world()
+def test_updates_wait_for_other_swarms(world):
     world.ahead = ("prod/a", "prod/b")
     world.change(**NEW)
     for _ in range(5):
@@ -51,8 +50,7 @@ def test_updates_wait_for_other_swarms():
     assert set(images(world).values()) == {"2.0.0"}
 
 
-def test_regions_update_in_the_order_of_the_spec():
-    world = ready_world()
+def test_regions_update_in_the_order_of_the_spec(world):
     world.change(**NEW)
     order = order_of_update(world)
     assert order == [f"demo-{r}-{n}" for r in ("us-east", "eu-west") for n in (2, 1, 0)]
@@ -75,8 +73,7 @@ def test_on_delete_strategy_replaces_nothing():
     assert world.condition("Progressing") == ("False", "UpdatePending")
 
 
-def test_update_pauses_while_agents_diverge():
-    world = ready_world()
+def test_update_pauses_while_agents_diverge(world):
     world.change(**NEW)
     world.reconcile()
     world.unequal = True
@@ -89,8 +86,7 @@ def test_update_pauses_while_agents_diverge():
     assert set(images(world).values()) == {"2.0.0"}
 
 
-def test_update_pauses_during_a_partition():
-    world = ready_world()
+def test_update_pauses_during_a_partition(world):
     world.change(**NEW)
     world.reconcile()
     assert set(images(world).values()) == {"1.0.0"}, "a new template alone replaces nobody"
@@ -121,8 +117,7 @@ def test_broken_image_stops_the_update_at_one_agent():
     assert world.source["status"]["version"] == "1.0.0 -> 2.0.0"
 
 
-def test_rollback_from_a_broken_image_needs_no_help():
-    world = ready_world()
+def test_rollback_from_a_broken_image_needs_no_help(world):
     world.broken_images = {NEW_IMAGE}
     world.change(**NEW)
     for _ in range(5):
@@ -133,8 +128,7 @@ def test_rollback_from_a_broken_image_needs_no_help():
     assert world.condition("Ready")[0] == "True"
 
 
-def test_swarm_without_ready_agents_is_updated_at_once():
-    world = ready_world()
+def test_swarm_without_ready_agents_is_updated_at_once(world):
     for agent in world.agents.values():
         agent.broken = True
         agent.pod = replaced(agent.pod, ready=False)
@@ -143,8 +137,7 @@ def test_swarm_without_ready_agents_is_updated_at_once():
     assert set(images(world).values()) == {"2.0.0"}
 
 
-def test_min_ready_limits_how_many_agents_are_down():
-    world = ready_world()
+def test_min_ready_limits_how_many_agents_are_down(world):
     agent = world.agents["demo-us-east-0"]
     agent.broken = True
     agent.pod = replaced(agent.pod, ready=False)

@@ -9,7 +9,7 @@ import pytest
 
 from gossipswarm_operator.client import PARTITIONS, Resource
 from gossipswarm_operator.errors import ApiError
-from support.operator.partition_world import THREE, World, is_clean
+from support.operator.partition_world import THREE, World, is_clean, partitioned
 
 
 @pytest.mark.parametrize(
@@ -57,9 +57,7 @@ async def test_partition_waits_for_its_swarm_and_ends_with_it():
 
 
 async def test_partition_edited_to_be_invalid_is_undone():
-    world = World(*THREE)
-    world.partition()
-    await world.settle()
+    world = await partitioned(*THREE)
     world.change(duration="soon")
     await world.settle()
     assert world.condition("Applied") == "False/InvalidSpec"
@@ -91,9 +89,7 @@ async def test_finalizers_of_earlier_versions_are_taken_off(monkeypatch):
 
 
 async def test_partition_may_be_deleted_while_it_is_looked_at(monkeypatch):
-    world = World(*THREE)
-    world.partition("drill", ["us-east"], duration="10m")
-    await world.settle()
+    world = await partitioned(*THREE, duration="10m")
     listing = world.api.list_all
 
     async def deleting(resource: Resource, *where: str, **more: Any) -> list[Any]:
@@ -124,9 +120,7 @@ async def test_silent_agents_hear_everybody_once_they_answer():
 
 
 async def test_policies_are_widened_as_soon_as_that_is_allowed():
-    world = World(*THREE)
-    world.partition("drill", ["us-east"], duration="20s")
-    await world.settle()
+    world = await partitioned(*THREE, duration="20s")
     world.api.refused["apply", "demo-us-east"] = ApiError(403, "Forbidden", "not allowed")
     await world.settle(30)
     assert world.condition("Healed") == "False/Healing"

@@ -8,7 +8,7 @@ from itertools import combinations
 import pytest
 
 from gossipswarm_operator.builders.ports import listed
-from support.operator.partition_world import THREE, World, foreign_policy, is_clean
+from support.operator.partition_world import THREE, World, foreign_policy, is_clean, partitioned
 
 
 async def test_partition_is_applied_enforced_detected_and_healed():
@@ -96,9 +96,7 @@ async def test_partition_heals_when_its_duration_is_over(operator_runs):
 
 
 async def test_a_cut_of_a_paused_swarm_ends():
-    world = World(*THREE)
-    world.partition("drill", ["us-east"])
-    await world.settle()
+    world = await partitioned(*THREE)
     world.change("GossipSwarm", "demo", reconciliation="Paused")
     world.delete("SwarmPartition", "drill")
     await world.settle()
@@ -106,9 +104,7 @@ async def test_a_cut_of_a_paused_swarm_ends():
 
 
 async def test_new_agents_start_partitioned():
-    world = World(*THREE)
-    world.partition("drill", ["us-east"], duration="10m")
-    await world.settle()
+    world = await partitioned(*THREE, duration="10m")
     world.enforces = False  # the network does not cover a new address at once
     born = world.start("us-east", 2)
     assert born.cut_by == "configuration"
@@ -124,9 +120,7 @@ async def test_new_agents_start_partitioned():
 
 
 async def test_deleted_or_changed_policies_are_repaired():
-    world = World(*THREE)
-    world.partition("drill", ["us-east"])
-    await world.settle()
+    world = await partitioned(*THREE)
     policy = world.policies(of_cuts=True)[0]["metadata"]["name"]
     world.delete("NetworkPolicy", policy)
     widened = world.objects["NetworkPolicy", "demo-us-west"]
@@ -258,9 +252,7 @@ async def test_partitions_survive_operator_crashes(enforces, killed):
 
 
 async def test_listed_ports_replace_ranges_and_stay_open():
-    world = World(*THREE)
-    world.partition()
-    await world.settle()
+    world = await partitioned(*THREE)
     uids = [policy["metadata"]["uid"] for policy in world.policies()]
     world.ports = listed(["53/UDP", "53/TCP", "443/TCP"])
     world.restart_operator()

@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from support.operator.partition_world import World, foreign_policy
+from support.operator.partition_world import World, foreign_policy, partitioned
 
 
 async def change_regions(world: World, *regions: str) -> None:
@@ -27,9 +27,7 @@ def narrowed(world: World) -> set[str]:
 
 
 async def test_added_region_joins_the_unnamed_group():
-    world = World("us-east", "us-west")
-    world.partition("drill", ["us-east"])
-    await world.settle()
+    world = await partitioned("us-east", "us-west")
     await change_regions(world, "us-east", "us-west", "eu-central")
     agent = world.start("eu-central", 0)
     assert agent.drops == {"us-east"}, "before any look of the operator"
@@ -61,9 +59,7 @@ async def test_removed_region_leaves_no_policies():
 
 
 async def test_leaving_region_is_reconnected_when_it_ends():
-    world = World("us-east", "us-west")
-    world.partition("drill", ["us-east"])
-    await world.settle()
+    world = await partitioned("us-east", "us-west")
     await change_regions(world, "us-west")
     await world.settle()
     assert narrowed(world) == {"us-east", "us-west"}
@@ -74,9 +70,7 @@ async def test_leaving_region_is_reconnected_when_it_ends():
 
 
 async def test_region_scaled_to_zero_and_back_stays_partitioned():
-    world = World("us-east", "us-west")
-    world.partition()
-    await world.settle()
+    world = await partitioned("us-east", "us-west")
     for ordinal in (1, 0):
         world.stop(world.agents[f"demo-us-east-{ordinal}"])
     await world.settle(30)
@@ -92,9 +86,7 @@ async def test_region_scaled_to_zero_and_back_stays_partitioned():
 
 
 async def test_partition_with_one_group_left_has_nothing_to_cut():
-    world = World("us-east", "us-west")
-    world.partition()
-    await world.settle()
+    world = await partitioned("us-east", "us-west")
     stop_region(world, "us-east")
     world.delete("NetworkPolicy", "demo-us-east")
     await change_regions(world, "us-west")
@@ -145,9 +137,7 @@ async def test_unprobed_partition_does_not_weaken_others():
 
 
 async def test_invalid_swarm_spec_does_not_affect_the_partition():
-    world = World("us-east", "us-west")
-    world.partition()
-    await world.settle()
+    world = await partitioned("us-east", "us-west")
     world.change("GossipSwarm", "demo", update={"timeout": "soon"})
     await world.settle()
     assert world.condition("Healed") == "False/InForce"
@@ -178,9 +168,7 @@ async def test_foreign_policy_with_the_same_name_is_kept():
 
 
 async def test_healed_needs_the_word_of_an_agent():
-    world = World("us-east", "us-west")
-    world.partition()
-    await world.settle()
+    world = await partitioned("us-east", "us-west")
     for agent in world.agents.values():
         agent.silent = True
     world.change(duration="1s")
@@ -220,9 +208,7 @@ async def test_delayed_operator_probes_again_before_judging(policy):
 
 
 async def test_restarted_operator_trusts_the_status_until_it_probes():
-    world = World("us-east", "us-west")
-    world.partition("drill", ["us-east"], onUnenforced="Warn")
-    await world.settle()
+    world = await partitioned("us-east", "us-west", onUnenforced="Warn")
     world.restart_operator()
     await world.reconcile()
     assert world.condition("Enforced") == "True/Probed"

@@ -6,7 +6,7 @@ from typing import Any
 
 from gossipswarm_operator.actions import Drop
 from gossipswarm_operator.partition.model import SwarmPartition, parse
-from support.operator.world import is_settled, partition_source, ready_world
+from support.operator.world import is_settled, partition_source
 
 
 def cut(**spec: Any) -> tuple[SwarmPartition, ...]:
@@ -16,8 +16,7 @@ def cut(**spec: Any) -> tuple[SwarmPartition, ...]:
     return (parse({**source, "status": {"appliedAt": "2026-01-01T00:00:00.000Z"}}),)
 
 
-def test_leftover_drop_lists_are_cleared():
-    world = ready_world()
+def test_leftover_drop_lists_are_cleared(world):
     world.partitions = cut()
     for agent, who in zip(
         world.agents.values(), ("gossipswarm-operator", "configuration"), strict=False
@@ -31,15 +30,13 @@ def test_leftover_drop_lists_are_cleared():
     assert not any(agent.cut_by for agent in world.agents.values())
 
 
-def test_drop_lists_of_others_are_kept():
-    world = ready_world()
+def test_drop_lists_of_others_are_kept(world):
     next(iter(world.agents.values())).cut_by = "drill of Tuesday"
     assert is_settled(world.plan())
 
 
-def test_updates_and_key_rotations_wait_for_the_end():
+def test_updates_and_key_rotations_wait_for_the_end(world):
     """Also where the regions still hear each other by way of a third."""
-    world = ready_world()
     before = {name: (agent.pod.image, agent.keys) for name, agent in world.agents.items()}
     world.partitions = cut()
     world.change(image={"tag": "2.0.0"}, encryption={"rotation": {"generation": 1}})

@@ -27,6 +27,7 @@ from gossipswarm_operator.metrics import Metrics
 from gossipswarm_operator.settings import Settings
 from support import ROOT
 from support.kube.cluster import Cluster
+from support.kube.objects import until_gone
 from support.kube.reconciler import IMAGE, RULES
 from support.waiting import until
 
@@ -76,6 +77,16 @@ def installed(cluster: Cluster, namespace: str, port: int) -> Iterator[None]:
             cluster.request("DELETE", f"{path}/{made['metadata']['name']}")
 
 
+def webhook_settings(port: int) -> dict[str, Any]:
+    """Settings of an operator that serves the installed webhook."""
+    return {
+        "webhook_port": port,
+        "webhook_host": HOST,
+        "webhook_secret": SECRET,
+        "webhook_configuration": NAME,
+    }
+
+
 class Webhook:
     """One replica, whose leader's and follower's steps are taken by the test."""
 
@@ -84,13 +95,7 @@ class Webhook:
         injector = Injector(kube, IMAGE)
         self._kube = kube
         self._settings = Settings(
-            agent_image=IMAGE,
-            namespace=namespace,
-            pod="operator",
-            webhook_port=port,
-            webhook_host=HOST,
-            webhook_secret=SECRET,
-            webhook_configuration=NAME,
+            agent_image=IMAGE, namespace=namespace, pod="operator", **webhook_settings(port)
         )
         self.server = WebhookServer(injector, self.metrics)
         self.serving = Serving(kube, self.server, self.metrics, self._settings)
@@ -153,20 +158,12 @@ def sidecar_of(found: dict[str, Any] | None) -> dict[str, Any] | None:
     return next((each for each in containers if each["name"] == "gossipswarm"), None)
 
 
-async def injected_soon(admin: KubeClient, namespace: str) -> None:
-    """Wait until the API server has heard of the webhook: it watches for that."""
-
-    async def holds() -> bool:
-        made = await admin.create(pod(namespace, "probe"))
-        await admin.delete(PODS, namespace, "probe")
-
-        async def gone() -> bool:
-            return await admin.get(PODS, namespace, "probe") is None
-
-        await until(gone)
-        return sidecar_of(made) is not None
-
-    await until(holds)
+async def is_injecting(admin: KubeClient, namespace: str) -> bool:
+    """Whether a new pod gets its sidecar: the API server hears of a webhook a moment after it is there."""
+    made = await admin.create(pod(namespace, "probe"))
+    await admin.delete(PODS, namespace, "probe")
+    await until_gone(admin, PODS, namespace, "probe")
+    return sidecar_of(made) is not None
 
 
 async def event_of(admin: KubeClient, namespace: str, name: str) -> dict[str, Any]:

@@ -31,6 +31,7 @@ from gossipswarm_operator.metrics import Metrics
 from gossipswarm_operator.reconcile import SwarmReconciler
 from support.kube.asking import Api
 from support.kube.cluster import Cluster
+from support.kube.objects import existing, manifest
 
 IMAGE = "registry.example/gossipswarm-agent:1.0.0"
 RULES = Path(gossipswarm_operator.__file__).with_name("rbac.yaml")
@@ -51,14 +52,13 @@ NO_AGENTS = [{"name": "us-east", "replicas": 0}]
 """Regions of a swarm that is only objects."""
 
 
+def regions(**replicas: int) -> list[dict[str, Any]]:
+    return [{"name": name.replace("_", "-"), "replicas": n} for name, n in replicas.items()]
+
+
 def swarm(namespace: str, **spec: Any) -> dict[str, Any]:
     """The GossipSwarm ``demo``."""
-    return {
-        "apiVersion": "gossipswarm.io/v1alpha1",
-        "kind": "GossipSwarm",
-        "metadata": {"name": "demo", "namespace": namespace},
-        "spec": {"regions": [{"name": "us-east"}], **spec},
-    }
+    return manifest(SWARMS, namespace, "demo", spec={"regions": [{"name": "us-east"}], **spec})
 
 
 def make_account(cluster: Cluster, namespace: str) -> Path:
@@ -156,7 +156,6 @@ async def retag(admin: KubeClient, namespace: str, tag: str) -> None:
 
 async def tagged(admin: KubeClient, namespace: str, tag: str) -> bool:
     """Whether the StatefulSet has that version."""
-    found = await admin.get(STATEFUL_SETS, namespace, "demo-us-east")
-    assert found is not None
+    found = await existing(admin, STATEFUL_SETS, namespace, "demo-us-east")
     image = found["spec"]["template"]["spec"]["containers"][0]["image"]
     return bool(image.endswith(f":{tag}"))

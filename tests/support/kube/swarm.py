@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import contextlib
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +16,7 @@ from gossipswarm_operator.client import PODS, SECRETS, STATEFUL_SETS, SWARMS, Ku
 from gossipswarm_operator.pods import read_pod
 from gossipswarm_operator.queue import Queue
 from support.kube.asking import Api, ask_all
+from support.kube.objects import existing
 from support.kube.reconciler import Calls, condition, reconciler
 from support.waiting import until
 
@@ -45,8 +46,7 @@ async def stands(admin: KubeClient, namespace: str, **wanted: str) -> Any:
     """Wait until the conditions are as wanted of the present generation; the object then."""
 
     async def holds() -> Any:
-        found = await admin.get(SWARMS, namespace, "demo")
-        assert found is not None
+        found = await existing(admin, SWARMS, namespace, "demo")
         return is_as_wanted(found, wanted) and found
 
     return await until(holds)
@@ -61,14 +61,17 @@ def is_as_wanted(found: Object, wanted: Mapping[str, str]) -> bool:
     return all(said[kind] == value for kind, value in wanted.items())
 
 
-async def says(admin: KubeClient, namespace: str, kind: str, *words: str) -> None:
-    """Wait until status, reason and message of a condition have all of these words."""
+async def says(
+    admin: KubeClient, namespace: str, kind: str, *words: str, look: Callable[[], Any] | None = None
+) -> None:
+    """Wait until status, reason and message of a condition have all of these words; ``look`` reconciles before each try."""
     text = ""
 
     async def holds() -> bool:
         nonlocal text
-        found = await admin.get(SWARMS, namespace, "demo")
-        assert found is not None
+        if look is not None:
+            await look()
+        found = await existing(admin, SWARMS, namespace, "demo")
         if "status" in found:
             said = condition(found, kind)
             text = f"{said['status']} {said['reason']} {said['message']}"
@@ -101,8 +104,7 @@ def address(pod: Object, token: str) -> Agent:
 
 async def addresses(admin: KubeClient, namespace: str) -> list[Agent]:
     """The agents of all pods that have an address and are not about to go, by name."""
-    secret = await admin.get(SECRETS, namespace, "demo-tokens")
-    assert secret is not None
+    secret = await existing(admin, SECRETS, namespace, "demo-tokens")
     token = base64.b64decode(secret["data"]["write"]).decode()
     pods = await admin.list_all(PODS, namespace)
     staying = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]

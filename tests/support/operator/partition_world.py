@@ -292,6 +292,14 @@ def _identity(action: Action) -> object:
             return type(action)
 
 
+async def partitioned(*regions: str, **spec: Any) -> World:
+    """A settled swarm in which the SwarmPartition ``drill`` cuts us-east off."""
+    world = World(*regions)
+    world.partition(**spec)
+    await world.settle()
+    return world
+
+
 def is_clean(world: World) -> bool:
     """No partition has left anything behind."""
     return (
