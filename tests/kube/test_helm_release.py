@@ -94,11 +94,11 @@ def test_a_namespaced_operator_has_rights_in_its_namespaces_only(cluster, namesp
         wait_until(lambda resource=resource: _may(cluster, account, "patch", resource, watched))
         assert not _may(cluster, account, "get", resource, other)
         assert not _may(cluster, account, "list", resource)
-    assert _may(cluster, account, "get", "secrets", watched)
+    wait_until(lambda: _may(cluster, account, "get", "secrets", watched))
     assert not _may(cluster, account, "list", "secrets", watched)
     assert not _may(cluster, account, "get", "secrets", namespace)
     assert not _may(cluster, account, "get", "secrets", other)
-    assert _may(cluster, account, "patch", "coordination.k8s.io/leases", namespace)
+    wait_until(lambda: _may(cluster, account, "patch", "coordination.k8s.io/leases", namespace))
     assert not _may(cluster, account, "get", "coordination.k8s.io/leases", other)
 
 
@@ -107,10 +107,10 @@ def test_a_cluster_wide_operator_reads_secrets_only_beside_swarms(cluster, names
     values = {"swarmNamespaces": [home]}
     account = _install_roles(cluster, values, namespace, f"r-{namespace}")
     wait_until(lambda: _may(cluster, account, "list", "gossipswarm.io/gossipswarms"))
-    assert _may(cluster, account, "patch", "apps/statefulsets", home)
+    wait_until(lambda: _may(cluster, account, "patch", "apps/statefulsets", home))
     assert not _may(cluster, account, "patch", "apps/statefulsets", other)
-    assert _may(cluster, account, "get", "secrets", home)
-    assert _may(cluster, account, "get", "secrets", namespace)
+    wait_until(lambda: _may(cluster, account, "get", "secrets", home))
+    wait_until(lambda: _may(cluster, account, "get", "secrets", namespace))
     assert not _may(cluster, account, "get", "secrets", other)
     for verb in ("list", "watch"):
         assert not _may(cluster, account, verb, "secrets", home)

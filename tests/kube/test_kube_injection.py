@@ -191,7 +191,8 @@ async def test_pods_that_require_their_sidecar_are_not_created_without(
         return ""
 
     async with webhook(account, namespace, port):
-        await until(lambda: refusal("probe"))
+        numbers = itertools.count()
+        await until(lambda: refusal(f"probe-{next(numbers)}"))
         assert "there is no GossipSwarm demo" in await refusal("early")
         await admin.create(swarm(namespace))
         assert sidecar_of(await admin.create(requiring("web"))) is not None

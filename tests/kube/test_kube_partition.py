@@ -251,7 +251,7 @@ async def test_the_program_heals_what_expired_while_it_was_down(
             await said(admin, namespace, name, Applied="True")
         applied = f'name="lasting",namespace="{namespace}",type="Applied"'
         metric = f'gossipswarm_operator_condition{{kind="SwarmPartition",{applied}}}'
-        assert (await first.metrics())[metric] == 1
+        await becomes(lambda: first.metric(metric), 1)
         first.process.kill()
     await admin.merge(PARTITIONS, namespace, "drill", {"spec": {"duration": "1s"}})
     async with program(account, namespace, tmp_path, "second"):

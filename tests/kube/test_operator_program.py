@@ -24,7 +24,7 @@ from gossipswarm_operator.errors import ApiError
 from gossipswarm_operator.leader import Leadership
 from support.kube.asking import Api
 from support.kube.cluster import Cluster
-from support.kube.objects import existing, manifest
+from support.kube.objects import becomes, existing, manifest
 from support.kube.operator_program import by_way_of, program
 from support.kube.proxy import Fault, proxying
 from support.kube.reconciler import NO_AGENTS, OWNED, all_made, swarm
@@ -218,11 +218,7 @@ async def test_an_operator_waits_for_the_api_server_and_its_crds(
                 'gossipswarm_operator_condition{kind="GossipSwarm",name="demo",'
                 f'namespace="{namespace}",type="Ready"}}'
             )
-
-            async def is_ready() -> bool:
-                return (await first.metrics()).get(ready) == 1
-
-            await until(is_ready)
+            await becomes(lambda: first.metric(ready), 1)
 
             async def made_each_object_once() -> bool:
                 told = await first.requests(verb="apply", code="201", resource="events")

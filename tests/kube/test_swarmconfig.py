@@ -239,8 +239,8 @@ async def test_a_silent_agent_is_named(demo: World) -> None:
     await lost.agent.stop(leave=False)
     demo.apply("settings", data={"a": 1})
     await demo.until(lambda: demo.condition("settings", "Converged")[1] == "Spreading")
+    await demo.until(lambda: demo.get("settings")["status"]["convergedAgents"] == "2/3")
     assert lost.agent.config.name in demo.condition("settings", "Converged")[2]
-    assert demo.get("settings")["status"]["convergedAgents"] == "2/3"
     assert demo.condition("settings", "Synced")[0] == "True"
 
 

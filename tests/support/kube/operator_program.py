@@ -88,6 +88,9 @@ class Program:
         lines = [line.rpartition(" ") for line in text.splitlines() if not line.startswith("#")]
         return {name: float(value) for name, _, value in lines}
 
+    async def metric(self, name: str) -> float | None:
+        return (await self.metrics()).get(name)
+
     async def requests(self, **labels: str) -> float:
         """How often it has asked the API server, of calls with these labels."""
         wanted = [f'{name}="{value}"' for name, value in labels.items()]
@@ -100,7 +103,7 @@ class Program:
 
     async def leads(self) -> bool:
         """Whether it says that it leads."""
-        return (await self.metrics()).get("gossipswarm_operator_leading") == 1
+        return await self.metric("gossipswarm_operator_leading") == 1
 
     async def rests(self) -> None:
         """Wait until it has reconciled no swarm for a while, after it did."""
