@@ -12,11 +12,6 @@ from support.kube.cluster import Cluster
 from support.kube.reconciler import make_account
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    """pytest-xdist adds this only where it is switched on."""
-    config.addinivalue_line("markers", "xdist_group(name): tests that one process runs")
-
-
 @pytest.fixture
 async def admin(cluster: Cluster) -> AsyncIterator[KubeClient]:
     """A client with every right."""
