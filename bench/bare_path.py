@@ -1,14 +1,15 @@
 """What the machine could do if there were nothing but the path of an update: the yardstick of ``bench.throughput``.
 
 Agents of three regions in two processes, real datagrams on loopback, AES-GCM. The first agent of a region merges the updates of
-its region for some milliseconds into one message, encoded and sealed once, and sends that to its region and to the first
-agents of the others, which pass it on. Whoever gets it opens it, decodes it and keeps what is new. There is no journal, no HTTP, no
+its region for some milliseconds into one batch of columns (dots, keys, values, clocks), encoded and sealed once, and sends that to its region and to the first
+agents of the others, which pass it on. Whoever gets it opens it, decodes it, keeps it and notes where each key stands. There is no journal, no HTTP, no
 failure detection, no repair and no conflict.
 """
 
 from __future__ import annotations
 
 import asyncio
+import gc
 import itertools
 import multiprocessing
 import os
@@ -25,10 +26,21 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 PROCESSES: Final = 2
 REGIONS: Final = 3
 WINDOW_SECONDS: Final = 0.01
-LARGEST: Final = 2000
+LARGEST: Final = 1000
 """Updates of one message."""
 SECONDS: Final = 60.0
 
+
+class _Batch(msgspec.Struct, array_like=True, gc=False):
+    runs: list[tuple[int, int]]
+    """Each writer, and the last of its updates here."""
+    keys: list[str]
+    values: list[bytes]
+    clocks: list[int]
+
+
+_encode: Final = msgspec.msgpack.Encoder().encode
+_decode: Final = msgspec.msgpack.Decoder(_Batch).decode
 _seal: Final = AESGCM(bytes(16))
 _nonces: Final = itertools.count()
 
@@ -76,6 +88,7 @@ def _host(
             _Agent(index, sockets[index], addresses)
             for index in range(number, len(sockets), PROCESSES)
         ]
+        gc.freeze()
         done.put(None)
         begin.wait()
         begun = time.perf_counter()
@@ -97,34 +110,50 @@ class _Agent:
     def __init__(self, index: int, sock: socket.socket, addresses: list[tuple[str, int]]) -> None:
         region = index % REGIONS
         self.held: dict[str, int] = {}
+        """Key to the number of its row among all batches."""
+        self._batches: list[_Batch] = []
+        self._seen: dict[int, int] = {}
+        self._index = index
         self._sock = sock
         self._merges = index < REGIONS
         self._first = addresses[region]
         self._home = [each for each in addresses[region::REGIONS] if each != addresses[index]]
         self._others = [each for each in addresses[:REGIONS] if each != addresses[index]]
-        self._merged: dict[str, int] = {}
+        self._merged = _Batch([], [], [], [])
         asyncio.get_running_loop().add_reader(sock, self._read)
 
-    def write(self, key: str, value: int) -> None:
+    def write(self, key: str, number: int) -> None:
+        update = _Batch([(self._index, number)], [key], [b"%d" % number], [time.time_ns()])
         if self._merges:
-            self._merge({key: value})
+            self._merge(update)
         else:
-            self._send([self._first], b"w" + _sealed({key: value}))
+            self._send([self._first], b"w" + _sealed(update))
 
-    def _merge(self, updates: dict[str, int]) -> None:
-        if not self._merged:
+    def _merge(self, update: _Batch) -> None:
+        merged = self._merged
+        if not merged.keys:
             asyncio.get_running_loop().call_later(WINDOW_SECONDS, self._flush)
-        self._merged |= updates
-        if len(self._merged) >= LARGEST:
+        merged.runs += update.runs
+        merged.keys += update.keys
+        merged.values += update.values
+        merged.clocks += update.clocks
+        if len(merged.keys) >= LARGEST:
             self._flush()
 
     def _flush(self) -> None:
-        merged, self._merged = self._merged, {}
-        if merged:
+        merged, self._merged = self._merged, _Batch([], [], [], [])
+        if merged.keys:
+            merged.runs = list(dict(merged.runs).items())
             sealed = _sealed(merged)
             self._send(self._others, b"r" + sealed)
             self._send(self._home, b"h" + sealed)
-            self.held.update(merged)
+            self._keep(merged)
+
+    def _keep(self, batch: _Batch) -> None:
+        assert self.held.keys().isdisjoint(batch.keys), "each key is written once"
+        self._seen.update(batch.runs)
+        self._batches.append(batch)
+        self.held.update(zip(batch.keys, itertools.count(len(self.held))))
 
     def _send(self, targets: list[tuple[str, int]], datagram: bytes) -> None:
         for target in targets:
@@ -137,15 +166,15 @@ class _Agent:
             except BlockingIOError:
                 return
             body = _seal.decrypt(datagram[1:13], datagram[13:], None)
-            updates = msgspec.msgpack.decode(body, type=dict[str, int])
+            updates = _decode(body)
             if datagram[:1] == b"w":
                 self._merge(updates)
                 continue
             if datagram[:1] == b"r":
                 self._send(self._home, b"h" + datagram[1:])
-            self.held.update(updates)
+            self._keep(updates)
 
 
-def _sealed(updates: dict[str, int]) -> bytes:
+def _sealed(updates: _Batch) -> bytes:
     nonce = os.getpid().to_bytes(4, "big") + next(_nonces).to_bytes(8, "big")
-    return nonce + _seal.encrypt(nonce, msgspec.msgpack.encode(updates), None)
+    return nonce + _seal.encrypt(nonce, _encode(updates), None)
