@@ -309,12 +309,12 @@ def test_start_of_a_burst_takes_one_tree() -> None:
     assert received["Batch"] == 30 * 29
 
 
-def test_write_after_a_burst_waits_for_no_window() -> None:
+def test_writes_after_a_burst_wait_for_no_window() -> None:
     world = small_world(1, per_region=10)
     load(world, list(world.agents), 1000, 200)
     world.run(0.3)
     assert all(each.relay.busy for each in world.nodes())
-    assert seconds_to_all(world) < 0.01
+    assert max(seconds_to_all(world, key) for key in "ab") < 0.01
 
 
 def test_one_write_of_many_leaves_is_no_burst() -> None:

@@ -44,6 +44,8 @@ BURST_RATE: Final = 5000.0
 an agent more than the rows of a datagram do."""
 LONGEST_WINDOW: Final = 0.2
 """Seconds for which a relay holds rows back at most."""
+SAVED_WINDOWS: Final = 2
+"""Unused windows that a relay may make up for, as in a token bucket: the first writes after a pause wait for nothing."""
 _DECAY: Final = 2.8
 """Per second: what was counted a quarter of a second ago counts half."""
 ECHO_SECONDS: Final = 0.8
@@ -122,7 +124,8 @@ class Relay:
         """Origin to the last of its writes among all these."""
         self._pending_bytes = 0
         self._flush_at = math.inf
-        self._flushed_at = -math.inf
+        self._window_from = -math.inf
+        """When the last batch left, or earlier by the windows that were not used."""
 
     @property
     def deadline(self) -> float:
@@ -225,8 +228,7 @@ class Relay:
         if self._pending_bytes >= BURST_BYTES:
             self._flush()
         elif self._flush_at == math.inf or before < self._limit <= self._pending_bytes:
-            # From the last batch on: a write that comes after a pause waits for nothing.
-            due = max(self._ctx.now.mono, self._flushed_at + self._window())
+            due = max(self._ctx.now.mono, self._window_from + self._window())
             self._flush_at = min(self._flush_at, due)
 
     def _window(self) -> float:
@@ -268,12 +270,13 @@ class Relay:
                 self._hand(batch, frame, relay, attempts)
 
     def _flush(self) -> None:
+        now, window = self._ctx.now.mono, self._window()
+        self._window_from = min(now, max(now - SAVED_WINDOWS * window, self._window_from + window))
         own, near, far = self._own, self._near, self._far
         self._own, self._near, self._far = [], _Gathered(), {}
         self._gathered.clear()
         self._pending_bytes = 0
         self._flush_at = math.inf
-        self._flushed_at = self._ctx.now.mono
         crossing, hop = own + self._apply(near), near.hop
         staying: list[Batch] = []
         frames = self._frames(crossing)
