@@ -30,6 +30,7 @@ from support.cli.gossipctl_process import GOSSIPCTL, CommandLine
         ("wait --timeout 5", "'5' has no unit; did you mean 5s or 5ms?", "--help"),
         ("gossip config --eager maybe", "neither true nor false", "--help"),
         ("gossip query-state", "--key is required", "--help"),
+        ("gossip query-state --key a", "there is no local swarm", "gossipctl swarm init"),
         ("gossip query-state --key a b", "unexpected argument 'b'", "did you mean --key b?"),
         ("gossip state-update", "--key and --value are required", "--help"),
         ("agent list --filter actve", "no state 'actve'", "did you mean active?"),
@@ -126,11 +127,6 @@ def test_a_swarm_is_not_made_with_hooks_that_no_agent_takes(
 def test_an_unreadable_file_is_named(gossipctl: CommandLine) -> None:
     done = gossipctl("gossip", "state-update", "--key", "a", "--value", "@no.json", code=1)
     assert "cannot read no.json: No such file or directory" in done.stderr
-
-
-def test_without_a_swarm_the_hint_is_swarm_init(gossipctl: CommandLine) -> None:
-    done = gossipctl("gossip", "query-state", "--key", "a", code=2)
-    assert "gossipctl swarm init" in done.stderr
 
 
 def test_the_environment_of_an_agent_that_is_not_there_names_no_other(

@@ -151,7 +151,8 @@ async def test_errors_in_the_source_of_a_batch_are_raised(client):
         [ack async for ack in client.batch(lines())]
 
 
-async def test_watches_survive_a_lost_connection(agent, client):
+async def test_watches_begin_now_and_survive_a_lost_connection(agent, client):
+    await client.set("app", {"a": 0, "earlier": 0})
     changes = client.watch("app")
     upcoming = asyncio.ensure_future(anext(changes))
     await until(lambda: len(agent.agent.watchers) == 1)
@@ -159,6 +160,7 @@ async def test_watches_survive_a_lost_connection(agent, client):
     change = await upcoming
     assert isinstance(change, Change)
     assert (change.key, change.value, change.deleted) == ("app.a", 1, False)
+    assert (change.initial, change.resync) == (False, False)
 
     upcoming = asyncio.ensure_future(anext(changes))
     for connection in agent.server.connections:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from typing import Any
 
@@ -11,7 +10,6 @@ import pytest
 from gossipswarm_client import Unauthorised, Unreachable
 from gossipswarm_client.following import Following
 from support.agent.served import served
-from support.waiting import until
 
 
 async def test_another_agent_is_watched_when_one_is_gone(connect):
@@ -44,23 +42,6 @@ async def test_another_agent_is_watched_when_one_is_gone(connect):
         await west.ask("PUT", "/v1/state/app.same", 2)
         live = await anext(changes)
         assert (live.key, live.value, live.resync) == ("app.same", 2, False)
-        await changes.aclose()
-
-
-async def test_a_watch_begins_with_the_next_change(connect):
-    async with served() as [agent], connect(agent) as client:
-        await client.set("app", {"a": 1, "b": 1})
-        changes = client.watch("app")
-        upcoming = asyncio.ensure_future(anext(changes))
-        await until(lambda: len(agent.agent.watchers) == 1)
-        await client.set("app.b", 2)
-        change = await upcoming
-        assert (change.key, change.value, change.initial, change.resync) == (
-            "app.b",
-            2,
-            False,
-            False,
-        )
         await changes.aclose()
 
 

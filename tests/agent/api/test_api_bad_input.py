@@ -365,6 +365,7 @@ async def test_wrong_methods_are_told_the_allowed_ones(agent, method, path, allo
     "request_bytes",
     [
         b"NONSENSE\r\n\r\n",
+        b"PUT /v1/state/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
         b"GET / HTTP/9.9\r\n\r\n",
         b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",  # a TLS greeting
         b"GET /v1/agent HTTP/1.1\r\nHost: localhost\r\nBad Header: x\r\n\r\n",
@@ -379,14 +380,6 @@ async def test_invalid_http_is_answered_with_a_problem(agent, request_bytes):
     assert b" 400 " in answer.split(b"\r\n")[0]
     assert b"Content-Type: application/problem+json" in answer
     assert json.loads(answer.partition(b"\r\n\r\n")[2])["reason"] == "malformed-request"
-
-
-async def test_broken_chunks_are_refused(agent):
-    answer = await agent.raw(
-        b"PUT /v1/state/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n"
-    )
-    assert b" 400 " in answer.split(b"\r\n")[0]
-    assert b"application/problem+json" in answer
 
 
 @pytest.mark.parametrize(

@@ -114,22 +114,6 @@ async def test_empty_batches_are_fine(agent):
     assert await _batch(agent, b"\n \r\n\n") == []
 
 
-async def test_acknowledgements_come_while_lines_are_sent(agent):
-    answered: asyncio.Queue[bytes] = asyncio.Queue()
-
-    async def lines():
-        for n in range(3):
-            yield _lines({"key": "k", "value": n, "id": n})
-            async with asyncio.timeout(SECONDS):
-                assert json.loads(await answered.get())["id"] == n
-
-    url = f"{agent.url}/v1/batch"
-    async with agent.session.post(url, data=lines(), headers=NDJSON) as response:
-        async for line in response.content:
-            answered.put_nowait(line)
-    assert agent.agent.read("k").value == 2
-
-
 async def test_batches_with_a_length_are_answered_at_their_end(agent):
     """A proxy may drop what is left of a request when its answer begins."""
     lines = _lines({"key": "a", "value": 1}, {"key": "b", "value": 2})

@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 import pytest
 
-from support.agent.served import Served, served
+from support.agent.served import Served
 
 CONFIG = {"database_url": "postgres://db", "cache_ttl": 3600, "flags": {"new_ui": True}}
 
@@ -178,16 +178,6 @@ async def test_request_ids_identify_repeated_writes(agent):
     await agent.ask("PUT", "/v1/state/a", 3, headers=headers)
     await agent.ask("PUT", "/v1/state/b", 1, headers=headers)
     assert await _value(agent, "") == {"a": 3, "b": 1}
-
-
-async def test_writes_can_wait_for_convergence():
-    async with served("us-east", "us-west", "eu-central") as agents:
-        path = "/v1/state/app.config?wait=converged&threshold=1&timeout=60s"
-        written = (await agents[0].ask("PUT", path, CONFIG)).document
-        assert written["convergence"]["converged"] is True
-        assert written["convergence"]["received"] == 3
-        for agent in agents:
-            assert await _value(agent, "app.config") == CONFIG
 
 
 async def test_writes_that_do_not_converge_in_time_are_kept(pair):

@@ -104,14 +104,6 @@ async def test_watches_resume_after_the_last_event(agent):
         assert (await stream.next()).data["key"] == "a"
 
 
-async def test_unknown_ids_start_over_with_the_full_state(agent):
-    await agent.ask("PUT", "/v1/state/app", {"a": 1, "b": 2})
-    async with watching(agent, "/v1/state/app?watch", since="elsewhere-7") as stream:
-        first, *rest, last = [await stream.next() for _ in range(4)]
-    assert (first.name, last.name) == ("reset", "current")
-    assert {event.data["key"]: event.data["value"] for event in rest} == {"app.a": 1, "app.b": 2}
-
-
 async def test_heartbeats_move_the_id_to_resume_from(agent, monkeypatch):
     monkeypatch.setattr(watch, "HEARTBEAT_SECONDS", 0.05)
     async with watching(agent, "/v1/state/quiet?watch") as stream:

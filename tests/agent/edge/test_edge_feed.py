@@ -115,17 +115,6 @@ def rows_sent(stream: Stream) -> int:
 # --- examples -------------------------------------------------------------------------------------
 
 
-def test_level_edge_holds_the_whole_state():
-    state = new_state("a")
-    put(state, "app.config", {"ttl": 1, "flags": {"x": True}})
-
-    edge = level_edge(state).replica
-
-    assert edge.state.read("app.config").value == {"ttl": 1, "flags": {"x": True}}
-    assert edge.complete
-    assert edge.state.state_hash == state.state_hash
-
-
 def test_new_write_reaches_a_level_edge_in_one_frame():
     state = new_state("a")
     stream = level_edge(state)
@@ -215,6 +204,7 @@ def test_partial_copy_is_not_shown():
     again = Stream(stream.replica, Feed(state))
     again.bring_level()
     assert stream.replica.state.state_hash == state.state_hash
+    assert stream.replica.complete
 
 
 def test_edge_with_prefixes_holds_only_these():

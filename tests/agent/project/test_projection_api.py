@@ -13,7 +13,7 @@ from gossipswarm_agent.api.server import serve
 from gossipswarm_agent.runtime.ports import bind_api
 from support.agent.agents import put
 from support.agent.disks import small_disk
-from support.agent.projection import follower_of, projected, projecting
+from support.agent.projection import follower_of, metric, projected, projecting, shows
 from support.agent.served import Served
 from support.waiting import until
 
@@ -37,6 +37,10 @@ async def test_each_projection_is_described(file: Path) -> None:
             return found is not None and found.version == written["version"]
 
         await until(on_disk)
+        assert shows(file, {"ttl": 60})
+        assert metric(one.agent, "version") == written["version"]
+        assert (metric(one.agent, "trouble"), metric(one.agent, "applied")) == (0, 1)
+        assert metric(one.agent, "delay_seconds_count") == metric(one.agent, "writes_total")
         [known] = (await one.ask("GET", "/v1/projections")).document["projections"]
     assert known.pop("written_at").endswith("Z")
     assert known.pop("writes") >= 1

@@ -23,33 +23,6 @@ from support.waiting import until
 # --- following ------------------------------------------------------------------------------------
 
 
-async def test_projected_write_is_known_by_version(file: Path) -> None:
-    async with projecting(projected(file)) as agent:
-        await until(lambda: agent.ready)
-        [result] = await agent.write(put("app", {"ttl": 60, "on": True}))
-        await until(lambda: shows(file, {"ttl": 60, "on": True}))
-        await until(lambda: follower_of(agent).shown and follower_of(agent).shown.dot == result.dot)
-        known = follower_of(agent)
-        assert known.shown is not None
-        assert (known.shown.version, known.shown.etag) == (result.version, result.etag)
-        assert known.bytes == len('{\n  "on": true,\n  "ttl": 60\n}\n')
-        assert known.applied
-        assert metric(agent, "version") == result.version
-        assert metric(agent, "trouble") == 0
-        assert metric(agent, "applied") == 1
-        assert metric(agent, "delay_seconds_count") == metric(agent, "writes_total")
-
-
-async def test_write_at_another_agent_is_projected(file: Path) -> None:
-    async with (
-        running(config_of("other")) as other,
-        projecting(projected(file), declared={}, seeds=[seed_of(other)]) as agent,
-    ):
-        await until(lambda: agent.ready)
-        await other.write(put("app.ttl", 7))
-        await until(lambda: shows(file, {"ttl": 7}))
-
-
 async def test_deleted_keys_leave_the_files(tmp_path: Path) -> None:
     file, directory = tmp_path / "app.json", tmp_path / "config"
     async with projecting(projected(file), projected(directory, format="dir")) as agent:

@@ -10,7 +10,6 @@ import pytest
 from gossipswarm_agent.runtime import configuration
 from gossipswarm_agent.runtime.config import ConfigError
 from gossipswarm_agent.runtime.drops import CONFIGURED, DropList
-from support.agent.agents import config_of, running
 
 UNTIL = 4_000_000_000_000
 CUT = f"links: [us-east|us-west, eu-central|us-east]\nuntil_ms: {UNTIL}\n"
@@ -55,15 +54,6 @@ def test_the_file_adds_to_the_option(tmp_path: Path) -> None:
     path.write_text(CUT)
     both = DropList.configured(["eu-central", "us-east"])
     assert born(path, "us-west", drop_regions=["eu-central"]) == both
-
-
-async def test_agents_report_a_configured_cut() -> None:
-    async with running(config_of("a", drops=DropList.configured(["us-west"]))) as agent:
-        assert agent.transport.drops.by == CONFIGURED
-        assert agent.transport.drops.inbound == {"us-west"}
-    async with running(config_of("b")) as agent:
-        assert not agent.transport.drops
-        assert agent.transport.drops.by is None
 
 
 def test_narrowing_a_drop_list_adds_nothing() -> None:

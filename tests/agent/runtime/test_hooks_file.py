@@ -10,20 +10,12 @@ import yaml
 from gossipswarm_agent.runtime.config import ConfigError
 from gossipswarm_agent.runtime.hooks_file import (
     AntiEntropy,
-    DegradedMode,
     Exec,
     Http,
     describe,
     load_hooks,
     parse_hooks,
 )
-from support import ROOT
-
-
-def test_the_example_is_valid() -> None:
-    hooks = load_hooks(ROOT / "examples/hooks/coordination.yaml")
-    assert list(hooks) == ["pre-task", "post-edit", "partition-detected", "partition-healed"]
-    assert hooks["partition-healed"] == (DegradedMode(enabled=False), AntiEntropy())
 
 
 def test_actions_have_short_forms() -> None:

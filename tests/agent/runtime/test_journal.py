@@ -202,29 +202,22 @@ async def test_damaged_snapshots_fall_back_to_older_records(tmp_path: Path, monk
     assert len(recovery.quarantined) == 1
 
 
-async def test_truncated_snapshots_are_reported(tmp_path: Path) -> None:
+@pytest.mark.parametrize("damage", ["no footer", "footer twice", "nothing left"])
+async def test_damaged_snapshots_are_salvaged_and_set_aside(tmp_path: Path, damage: str) -> None:
     journal = await written(tmp_path)
-    await journal.snapshot([b"one", b"two", b"three"])
+    state = [b"one", b"two", b"three"]
+    await journal.snapshot(state)
     await journal.close()
     [snapshot] = files(tmp_path, "snapshot")
-    whole = snapshot.read_bytes()
-    snapshot.write_bytes(whole[: -(8 + 16)])
+    whole, footer = snapshot.read_bytes(), 8 + 16
+    content, salvaged = {
+        "no footer": (whole[:-footer], state),
+        "footer twice": (whole + whole[-footer:], state),
+        "nothing left": (whole[: form.HEADER_BYTES], []),
+    }[damage]
+    snapshot.write_bytes(content)
     recovery = read_back(tmp_path)
-    assert recovery.records == [b"one", b"two", b"three"]
-    assert len(recovery.quarantined) == 1
-
-
-@pytest.mark.parametrize("damage", ["nothing left", "footer twice"])
-async def test_an_agent_starts_with_any_damaged_snapshot(tmp_path: Path, damage: str) -> None:
-    journal = await written(tmp_path, [])
-    await journal.snapshot([b"one"])
-    await journal.close()
-    [snapshot] = files(tmp_path, "snapshot")
-    whole = snapshot.read_bytes()
-    footer = whole[-(8 + 16) :]
-    snapshot.write_bytes(whole[: form.HEADER_BYTES] if damage == "nothing left" else whole + footer)
-    recovery = read_back(tmp_path)
-    assert recovery.records == ([] if damage == "nothing left" else [b"one"])
+    assert recovery.records == salvaged
     assert len(recovery.quarantined) == 1
 
 

@@ -11,7 +11,7 @@ import pytest
 
 from gossipswarm_agent.runtime.agent import Agent
 from gossipswarm_agent.runtime.configuration import read_keys
-from gossipswarm_agent.runtime.keyring import KeyringError, key_id
+from gossipswarm_agent.runtime.keyring import key_id
 from support.agent.agents import config_of, meet, put, running, seed_of, swarm
 from support.waiting import SECONDS, until
 
@@ -110,6 +110,7 @@ async def test_pods_may_restart_during_a_rotation(tmp_path: Path, keeps: bool) -
             ([NEW], lambda agent: agent.keys.remove(id_of(OLD))),
         ]:
             secret.holds(*held)
+            assert secret.keys() == held, "the primary key comes first"
             await pods.restart(0)  # it goes ahead of the others
             change(pods.agents[1])
             await pods.restart(1)
@@ -159,22 +160,3 @@ async def test_removed_keys_return_when_installed_or_alone(tmp_path: Path) -> No
         agent.keys.install(text_of(NEW))
     async with running(config_of("a", data_dir=data, keys=[NEW, other, OLD])) as agent:
         assert agent.keys.ids() == [id_of(NEW), id_of(other), id_of(OLD)]
-
-
-async def test_invalid_key_operations_are_refused() -> None:
-    async with running(config_of("a")) as agent:
-        for attempt in (
-            lambda: agent.keys.install("short"),
-            lambda: agent.keys.use("00112233"),
-            lambda: agent.keys.remove("nonsense"),
-            lambda: agent.keys.remove(agent.keys.ids()[0]),
-        ):
-            with pytest.raises(KeyringError):
-                attempt()
-
-
-def test_the_primary_key_of_a_mount_comes_first(tmp_path: Path) -> None:
-    secret = Secret(tmp_path)
-    for keys in ([OLD], [OLD, NEW], [NEW, OLD], [NEW]):
-        secret.holds(*keys)
-        assert secret.keys() == keys

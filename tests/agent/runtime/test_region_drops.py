@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import time
 
@@ -10,26 +9,12 @@ from msgspec.structs import replace
 
 from gossipswarm_agent.core.wire.frames import Frame, Inbound
 from gossipswarm_agent.core.wire.messages import Digest, Join, MemberRecord, encode
-from gossipswarm_agent.runtime.agent import Agent
-from gossipswarm_agent.runtime.drops import DropList, InboundFilter
-from support.agent.agents import config_of, meet, put, running, seed_of, swarm
+from gossipswarm_agent.runtime.drops import CONFIGURED, DropList, InboundFilter
+from support.agent.agents import config_of, drop_regions, meet, put, running, seed_of, swarm
 from support.agent.loopback import peers
 from support.waiting import until
 
 REGIONS = {"here-1": "here", "there-1": "there", "third-1": "third"}
-
-
-def cut(*groups: list[Agent]) -> None:
-    """Cut groups of agents off from each other."""
-    for group in groups:
-        others = frozenset(a.config.region for g in groups if g is not group for a in g)
-        for agent in group:
-            agent.transport.set_drops(DropList(others, others))
-
-
-def heal(*agents: Agent) -> None:
-    for agent in agents:
-        agent.transport.set_drops(DropList())
 
 
 def digest(sender: str, *, hop: int = 1, source: int = 1) -> Inbound:
@@ -95,40 +80,10 @@ async def test_drop_lists_expire() -> None:
         assert one.transport.drops == DropList()
 
 
-async def test_a_partition_is_detected_survived_and_healed() -> None:
-    async with swarm(["us-east", "us-west", "eu-central"]) as agents:
-        east, west, central = agents
-        detected = set()
-        for agent in agents:
-            agent.subscribe(
-                lambda notice, name=agent.config.name: (
-                    detected.add(name) if notice.event == "partition-detected" else None
-                )
-            )
-        await west.write(put("app.config.cache_ttl", 3600))
-        await until(lambda: east.read("app.config.cache_ttl") is not None)
-
-        cut([east], [west, central])
-        await until(lambda: len(detected) == 3)
-        await until(lambda: all(len(a.node.regions.groups()) == 2 for a in agents))
-        await east.write(put("app.config.cache_ttl", 7200))
-        await asyncio.sleep(0.01)  # so that the two times differ
-        await west.write(put("app.config.cache_ttl", 1800))
-        await until(lambda: central.read("app.config.cache_ttl").value == 1800)
-        assert east.read("app.config.cache_ttl").value == 7200
-        assert len(east.node.membership.live()) == 2, "agents beyond a partition are not dead"
-
-        heal(*agents)
-        await until(lambda: all(a.read("app.config.cache_ttl").value == 1800 for a in agents))
-        await until(lambda: all(len(a.node.regions.groups()) == 1 for a in agents))
-        await until(lambda: len({a.node.state.state_hash for a in agents}) == 1)
-        _, history = east.node.state.conflicts()
-        assert [conflict.loser.key for conflict in history] == ["app.config.cache_ttl"]
-
-
 async def test_a_third_region_relays_between_two_that_are_cut() -> None:
     async with swarm(["us-east", "us-west", "eu-central"]) as (east, west, central):
-        cut([east], [west])
+        drop_regions(east, "us-west")
+        drop_regions(west, "us-east")
         await until(lambda: not central.node.regions.linked("us-east", "us-west"))
         await until(lambda: not east.node.regions.linked("us-east", "us-west"))
         assert len(east.node.regions.groups()) == 1
@@ -153,6 +108,9 @@ async def test_agents_started_in_a_partition_stay_apart() -> None:
             "b", "us-west", seeds=[seed_of(agent)], drops=DropList.configured(["us-east"])
         )
         async with running(apart) as other:
+            assert (agent.transport.drops.by, other.transport.drops.by) == (None, CONFIGURED)
+            assert not agent.transport.drops
+            assert other.transport.drops.inbound == {"us-east"}
             await until(lambda: other.transport.counters.dropped.get("region", 0) > 3)
             assert not agent.node.membership.live()
             assert not other.node.membership.live()

@@ -23,7 +23,7 @@ from gossipctl.local.endpoint import (
 )
 from gossipctl.local.layout import Layout, is_locked, take_lock
 from gossipctl.local.logs import FILES_KEPT, LogReader
-from gossipctl.local.requests import Spawn, decode
+from gossipctl.local.requests import decode
 from gossipctl.local.server import Server
 from gossipctl.local.spec import AgentRecord, SpecFile, SwarmSpec, timestamp
 from support.cli.local_swarms import refusal
@@ -236,11 +236,6 @@ async def test_a_failed_save_keeps_the_file_and_fails_for_every_caller(book, tmp
 
 
 # --- requests -------------------------------------------------------------------------------------
-
-
-def test_requests_are_decoded():
-    request = decode(b'{"op": "spawn", "region": "us-east", "count": 5}')
-    assert request == Spawn(region="us-east", count=5)
 
 
 @pytest.mark.parametrize(

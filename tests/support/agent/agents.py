@@ -13,6 +13,7 @@ from typing import Any
 from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.runtime.agent import Agent
 from gossipswarm_agent.runtime.config import AgentConfig, Seed
+from gossipswarm_agent.runtime.drops import DropList
 from support.agent.loopback import HOST, KEY
 from support.waiting import until
 
@@ -33,6 +34,11 @@ def config_of(name: str, region: str = "us-east", **others: Any) -> AgentConfig:
 
 def seed_of(agent: Agent) -> Seed:
     return Seed(HOST, agent.node.identity.port, agent.config.region)
+
+
+def drop_regions(agent: Agent, *regions: str) -> None:
+    """Let it drop all traffic from and to these regions."""
+    agent.transport.set_drops(DropList(frozenset(regions), frozenset(regions)))
 
 
 @asynccontextmanager
