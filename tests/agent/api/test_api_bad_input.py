@@ -5,6 +5,7 @@ from __future__ import annotations
 import difflib
 import json
 from io import BytesIO
+from unittest.mock import Mock
 
 import pytest
 
@@ -67,7 +68,7 @@ async def test_unsupported_values_are_refused(agent, body, reason):
 @pytest.mark.parametrize("body", [b"[" * 64 + b"]" * 64, b"[[],[]," * 20 + b"1" + b"]" * 20])
 async def test_nesting_up_to_the_limit_is_accepted(agent, body):
     assert (await agent.ask("PUT", "/v1/state/a", body=body)).status == 200
-    assert (await agent.ask("GET", "/v1/state/a")).document["value"] == json.loads(body)
+    assert await agent.get("a") == json.loads(body)
 
 
 async def test_too_many_leaves_are_refused(agent):
@@ -186,16 +187,11 @@ async def test_unknown_keys_get_a_suggestion(agent):
 async def test_missing_keys_are_compared_with_few(agent, monkeypatch):
     """To compare one with a thousand that are alike kept the agent from its gossip for 0.2 s."""
     await agent.ask("PUT", "/v1/state/load", {f"w{number}": number for number in range(1000)})
-    compared = []
-    close = difflib.get_close_matches
-    monkeypatch.setattr(
-        difflib,
-        "get_close_matches",
-        lambda word, known, **how: compared.append(known) or close(word, known, **how),
-    )
+    compare = Mock(wraps=difflib.get_close_matches)
+    monkeypatch.setattr(difflib, "get_close_matches", compare)
     answer = await agent.ask("GET", "/v1/state/load.w1x")
     assert len(answer.document["suggestions"]) == 1
-    assert max(map(len, compared)) <= 100
+    assert max(len(call.args[1]) for call in compare.call_args_list) <= 100
 
 
 @pytest.mark.parametrize(

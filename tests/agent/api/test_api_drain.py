@@ -10,7 +10,7 @@ import pytest
 
 from gossipswarm_agent.api import types
 from gossipswarm_agent.runtime import departure
-from gossipswarm_agent.runtime.drops import DropList
+from support.agent.agents import drop_regions
 from support.agent.served import Served, served
 from support.waiting import SECONDS, until
 
@@ -89,8 +89,7 @@ async def test_leaving_agents_do_not_count_as_holders():
 async def test_a_failed_drain_names_those_who_confirmed():
     # A dead agent would not be waited for: nobody is declared dead here.
     async with served("us-east", "us-west", "us-west", settings=PATIENT) as agents:
-        everywhere = frozenset({"us-east", "us-west"})
-        agents[2].agent.transport.set_drops(DropList(everywhere, everywhere, None))
+        drop_regions(agents[2].agent, "us-east", "us-west")
 
         async def holders() -> list[str]:
             order = {"timeout": "300ms", "copies": 2, "hold": "1m"}
@@ -116,7 +115,7 @@ async def test_lone_agents_leave_at_once(agent, monkeypatch):
 async def test_leaving_gives_up_on_silent_peers(pair, monkeypatch):
     monkeypatch.setattr(departure, "LEAVE_SECONDS", 0.1)
     east, west = pair
-    west.agent.transport.set_drops(DropList(frozenset({"us-east"}), frozenset({"us-east"}), None))
+    drop_regions(west.agent, "us-east")
     async with asyncio.timeout(SECONDS):
         await east.agent.departure.leave()
     assert not await takes_writes(east)

@@ -18,7 +18,7 @@ from gossipswarm_agent.core.store.state import State
 from gossipswarm_agent.edge import hub
 from gossipswarm_agent.edge.frames import Hello, encode
 from gossipswarm_agent.runtime.ports import bind_api
-from support.agent.agents import put
+from support.agent.agents import drop_regions, put
 from support.agent.served import Served, one_agent
 from support.waiting import SECONDS, until
 
@@ -26,8 +26,7 @@ from support.waiting import SECONDS, until
 async def test_closing_waits_for_running_requests(pair, monkeypatch):
     monkeypatch.setattr(api_server, "CLOSE_SECONDS", 3600.0)
     agent, _ = pair
-    cut = {"inbound": ["us-west"], "outbound": ["us-west"]}
-    await agent.ask("POST", "/v1/admin/drop-list", cut)
+    drop_regions(agent.agent, "us-west")
     path = "/v1/state/a?wait=converged&threshold=1&timeout=500ms"
     waiting = asyncio.create_task(agent.ask("PUT", path, 1))
     await until(lambda: agent.agent.read("a") is not None)

@@ -7,13 +7,9 @@ from urllib.parse import quote
 
 import pytest
 
-from support.agent.served import Served
+from support.agent.agents import drop_regions
 
 CONFIG = {"database_url": "postgres://db", "cache_ttl": 3600, "flags": {"new_ui": True}}
-
-
-async def _value(agent: Served, key: str) -> object:
-    return (await agent.ask("GET", f"/v1/state/{key}")).document["value"]
 
 
 async def test_values_are_read_back_with_their_metadata(agent):
@@ -32,11 +28,11 @@ async def test_values_are_read_back_with_their_metadata(agent):
 async def test_put_replaces_and_patch_merges(agent):
     await agent.ask("PUT", "/v1/state/app", {"a": 1, "b": 2})
     await agent.ask("PATCH", "/v1/state/app", {"b": None, "c": 3})
-    assert await _value(agent, "app") == {"a": 1, "c": 3}
+    assert await agent.get("app") == {"a": 1, "c": 3}
     await agent.ask("PUT", "/v1/state/app.a", 7200)
-    assert await _value(agent, "app") == {"a": 7200, "c": 3}
+    assert await agent.get("app") == {"a": 7200, "c": 3}
     await agent.ask("PUT", "/v1/state/app", {"d": 4})
-    assert await _value(agent, "app") == {"d": 4}
+    assert await agent.get("app") == {"d": 4}
 
 
 async def test_whole_objects_are_one_leaf(agent):
@@ -59,7 +55,7 @@ async def test_delete_removes_everything_below(agent):
 @pytest.mark.parametrize("value", [None, False, 0, 1.5, "", "text", [], [1, [2]], {}, 2**64 - 1])
 async def test_all_json_values_are_kept(agent, value):
     await agent.ask("PUT", "/v1/state/any", body=json.dumps(value).encode())
-    assert await _value(agent, "any") == value
+    assert await agent.get("any") == value
 
 
 @pytest.mark.parametrize(
@@ -100,7 +96,7 @@ async def test_the_root_holds_all_but_system_keys(agent):
     await agent.ask("PUT", "/v1/state/a", 1)
     await agent.ask("PUT", "/v1/state/b.c", 2)
     await agent.ask("PATCH", "/v1/config", {"fanout": 4})
-    assert await _value(agent, "") == {"a": 1, "b": {"c": 2}}
+    assert await agent.get("") == {"a": 1, "b": {"c": 2}}
 
 
 async def test_keys_are_listed_in_pages(agent):
@@ -139,7 +135,7 @@ async def test_writes_with_an_outdated_etag_are_refused(agent):
         answer = await agent.ask("PUT", "/v1/state/a", value, headers={"If-Match": condition})
         assert answer.status == status
     assert answer.reason == "precondition-failed"
-    assert await _value(agent, "a") == 3
+    assert await agent.get("a") == 3
 
 
 @pytest.mark.parametrize(
@@ -173,20 +169,19 @@ async def test_request_ids_identify_repeated_writes(agent):
     again = await agent.ask("PUT", "/v1/state/a", 1, headers=headers)
     assert again.document == first.document
     assert again.headers["X-Request-Id"] == "deploy-17"
-    assert await _value(agent, "a") == 2
+    assert await agent.get("a") == 2
     # Another write under the same id is no repetition.
     await agent.ask("PUT", "/v1/state/a", 3, headers=headers)
     await agent.ask("PUT", "/v1/state/b", 1, headers=headers)
-    assert await _value(agent, "") == {"a": 3, "b": 1}
+    assert await agent.get("") == {"a": 3, "b": 1}
 
 
 async def test_writes_that_do_not_converge_in_time_are_kept(pair):
     first, _ = pair
-    cut = {"inbound": ["us-west"], "outbound": ["us-west"]}
-    await first.ask("POST", "/v1/admin/drop-list", cut)
+    drop_regions(first.agent, "us-west")
     answer = await first.ask("PUT", "/v1/state/a?wait=converged&threshold=1&timeout=100ms", 1)
     assert (answer.status, answer.reason) == (504, "not-converged")
     assert answer.document["convergence"]["received"] == 1
     assert answer.document["convergence"]["missing"] == ["agent-1"]
     assert answer.document["written"]["dot"]
-    assert await _value(first, "a") == 1
+    assert await first.get("a") == 1

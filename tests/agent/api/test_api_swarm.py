@@ -10,7 +10,8 @@ import msgspec
 from gossipswarm_agent.api import types
 from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.runtime import partitions
-from support.agent.served import Served, one_agent, served
+from gossipswarm_agent.runtime.times import now_ms
+from support.agent.served import Served, cut, one_agent, served
 from support.waiting import until
 
 KEY = bytes(range(32))
@@ -92,7 +93,7 @@ async def test_partitions_are_reported_until_healed(monkeypatch):
         found = await partition()
         assert found.status == "partitioned"
         assert sorted(found.groups) == [["eu-central", "us-west"], ["us-east"]]
-        assert [(cut.a, cut.b) for cut in found.cuts] == [
+        assert [(each.a, each.b) for each in found.cuts] == [
             ("eu-central", "us-east"),
             ("us-east", "us-west"),
         ]
@@ -114,13 +115,11 @@ async def test_partitions_are_reported_until_healed(monkeypatch):
 
 async def test_conflicts_are_listed_with_winner_and_loser(pair):
     east, west = pair
-    for agent, other in ((east, "us-west"), (west, "us-east")):
-        cut = {"inbound": [other], "outbound": [other]}
-        await _post(agent, "/v1/admin/drop-list", cut, types.DropList)
-    await east.ask("PUT", "/v1/state/app.ttl", 7200)
-    await west.ask("PUT", "/v1/state/app.ttl", 1800)
-    for agent in pair:
-        await _post(agent, "/v1/admin/drop-list", {}, types.DropList)
+    async with cut(pair):
+        await east.put("app.ttl", 7200)
+        written = now_ms()
+        await until(lambda: now_ms() > written)
+        await west.put("app.ttl", 1800)
 
     async def history() -> list[types.Conflict]:
         return (await _get(east, "/v1/conflicts?limit=5", types.Conflicts)).history

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -54,21 +55,14 @@ async def test_probes_do_not_wait_for_all_callers(
     agent: Served, monkeypatch: pytest.MonkeyPatch, path: str, place: Any, work: str, share: int
 ) -> None:
     monkeypatch.setattr(agent.agent.turns, "round_seconds", 0.0)
-    done = 0
-    really: Callable[..., Any] = getattr(place, work)
-
-    def counted(*arguments: Any, **named: Any) -> Any:
-        nonlocal done
-        done += 1
-        return really(*arguments, **named)
-
+    counted = Mock(wraps=getattr(place, work))
     monkeypatch.setattr(place, work, counted)
     await agent.agent.write(put("app", {f"k{number}": number for number in range(LEAVES)}))
     async with callers(agent, path), asyncio.timeout(SECONDS):
-        await until(lambda: done > share * CALLERS)
-        before = done
+        await until(lambda: counted.call_count > share * CALLERS)
+        before = counted.call_count
         assert (await agent.ask("GET", "/healthz")).status == 200
-        assert done - before < share * CALLERS
+        assert counted.call_count - before < share * CALLERS
 
 
 async def test_probes_do_not_wait_for_edges_of_many_prefixes(
@@ -76,14 +70,7 @@ async def test_probes_do_not_wait_for_edges_of_many_prefixes(
 ) -> None:
     """Each set of prefixes has its own frames, and whoever may read chooses them."""
     monkeypatch.setattr(agent.agent.turns, "round_seconds", 0.0)
-    done = 0
-    really = feed._pieces
-
-    def counted(*arguments: Any) -> Any:
-        nonlocal done
-        done += 1
-        return really(*arguments)
-
+    counted = Mock(wraps=feed._pieces)
     monkeypatch.setattr(feed, "_pieces", counted)
     async with AsyncExitStack() as stack:
         for number in range(CALLERS):
@@ -94,12 +81,12 @@ async def test_probes_do_not_wait_for_edges_of_many_prefixes(
         known = agent.agent.edges
         assert known is not None
         await until(lambda: sum(edge.vector is None for edge in known) == CALLERS)
-        before = done
+        before = counted.call_count
         await agent.agent.write(put("app", 1))
-        await until(lambda: done > before)
+        await until(lambda: counted.call_count > before)
         assert (await agent.ask("GET", "/healthz")).status == 200
-        assert done - before < CALLERS
-        await until(lambda: done - before == CALLERS)
+        assert counted.call_count - before < CALLERS
+        await until(lambda: counted.call_count - before == CALLERS)
 
 
 async def test_long_questions_are_answered_one_at_a_time(agent: Served) -> None:

@@ -25,11 +25,6 @@ CHECKOUT = {
 }
 
 
-async def put(agent: Served, key: str, value: Any) -> None:
-    answer = await agent.ask("PUT", f"/v1/state/{key}", value)
-    assert answer.status == 200, answer
-
-
 async def evaluate(agent: Served, name: str, **context: Any) -> Any:
     return (await agent.ask("POST", ONE.format(name), {"context": context})).document
 
@@ -40,8 +35,8 @@ async def evaluate(agent: Served, name: str, **context: Any) -> Any:
     ids=lambda value: type(value).__name__,
 )
 async def test_any_value_is_a_flag(agent: Served, value: Any, default: Any) -> None:
-    await put(agent, "flags.plain", value)
-    await put(agent, "flags.defined", {"variants": {"a": value}, "defaultVariant": "a"})
+    await agent.put("flags.plain", value)
+    await agent.put("flags.defined", {"variants": {"a": value}, "defaultVariant": "a"})
     plain = await python(agent.url, "plain", default)
     defined = await python(agent.url, "defined", default)
     assert (plain.value, plain.reason, plain.error_code) == (value, "STATIC", None)
@@ -49,7 +44,7 @@ async def test_any_value_is_a_flag(agent: Served, value: Any, default: Any) -> N
 
 
 async def test_python_programs_get_what_targeting_says(agent: Served) -> None:
-    await put(agent, "flags.checkout", CHECKOUT)
+    await agent.put("flags.checkout", CHECKOUT)
     german = await python(agent.url, "checkout", "none", country="DE")
     assert (german.value, german.variant, german.reason) == (
         "new-checkout",
@@ -63,7 +58,7 @@ async def test_python_programs_get_what_targeting_says(agent: Served) -> None:
 
 async def test_a_share_of_users_gets_a_variant(agent: Served) -> None:
     rule = {"fractional": [["new", 20], ["old", 80]]}
-    await put(agent, "flags.checkout", {**CHECKOUT, "targeting": rule})
+    await agent.put("flags.checkout", {**CHECKOUT, "targeting": rule})
     answers = [await evaluate(agent, "checkout", targetingKey=f"user-{n}") for n in range(200)]
     assert 20 < sum(answer["variant"] == "new" for answer in answers) < 60
     assert answers[0] == await evaluate(agent, "checkout", targetingKey="user-0")
@@ -71,7 +66,7 @@ async def test_a_share_of_users_gets_a_variant(agent: Served) -> None:
 
 @pytest.mark.slow
 async def test_javascript_programs_get_what_targeting_says(agent: Served) -> None:
-    await put(agent, "flags", {"checkout": CHECKOUT, "dark_mode": True, "rate": 0.5})
+    await agent.put("flags", {"checkout": CHECKOUT, "dark_mode": True, "rate": 0.5})
     [checkout, dark_mode, rate, missing] = await javascript(
         agent.url, {"country": "DE"}, checkout="none", dark_mode=False, rate=1, other="mine"
     )
@@ -85,14 +80,14 @@ async def test_an_open_page_follows_a_flag_also_while_its_region_is_cut_off(
     pair: list[Served],
 ) -> None:
     east, west = pair
-    await put(east, "flags.checkout", CHECKOUT)
+    await east.put("flags.checkout", CHECKOUT)
     await agree(pair)
     async with page(west.url, "checkout") as shown:
         assert await anext(shown) == "old-checkout"
-        await put(east, "flags.checkout.defaultVariant", "new")
+        await east.put("flags.checkout.defaultVariant", "new")
         assert await anext(shown) == "new-checkout"
         async with cut(pair):
-            await put(west, "flags.checkout.defaultVariant", "old")
+            await west.put("flags.checkout.defaultVariant", "old")
             assert await anext(shown) == "old-checkout"
             assert (await python(west.url, "checkout", "none")).value == "old-checkout"
             assert (await python(east.url, "checkout", "none")).value == "new-checkout"
@@ -102,15 +97,15 @@ async def test_an_open_page_follows_a_flag_also_while_its_region_is_cut_off(
 async def test_programs_use_their_own_default_where_the_flag_has_none(
     agent: Served, unset: dict[str, Any]
 ) -> None:
-    await put(agent, "flags.checkout", {**CHECKOUT, **unset})
+    await agent.put("flags.checkout", {**CHECKOUT, **unset})
     found = await python(agent.url, "checkout", "mine")
     assert (found.value, found.error_code) == ("mine", None)
 
 
 async def test_a_trial_shows_in_its_region_only(pair: list[Served]) -> None:
     east, west = pair
-    await put(east, "flags.checkout", CHECKOUT)
-    await put(east, "canary.us-west.flags.checkout.defaultVariant", "new")
+    await east.put("flags.checkout", CHECKOUT)
+    await east.put("canary.us-west.flags.checkout.defaultVariant", "new")
     await agree(pair)
     assert (await evaluate(east, "checkout"))["value"] == "old-checkout"
     assert (await evaluate(west, "checkout"))["value"] == "new-checkout"
@@ -157,23 +152,23 @@ async def test_rules_may_give_each_variant_and_what_a_context_has(agent: Served)
         {"and": [{"var": "a"}, {"in": ["x", {"var": "b"}]}]},
         {"var": "variant"},
     ):
-        await put(agent, "flags.a", {**variants, "targeting": rule})
+        await agent.put("flags.a", {**variants, "targeting": rule})
 
 
 async def test_what_regions_have_broken_together_concerns_that_flag_alone(
     pair: list[Served],
 ) -> None:
     east, west = pair
-    await put(east, "flags", {"checkout": {**CHECKOUT, "targeting": {}}, "dark_mode": True})
+    await east.put("flags", {"checkout": {**CHECKOUT, "targeting": {}}, "dark_mode": True})
     await agree(pair)
     async with cut(pair):
-        await put(east, "flags.checkout.defaultVariant", "new")
+        await east.put("flags.checkout.defaultVariant", "new")
         assert (await west.ask("DELETE", "/v1/state/flags.checkout.variants.new")).status == 200
     for agent in pair:
         assert (await python(agent.url, "checkout", "mine")).error_code == "PARSE_ERROR"
         broken, sound = (await agent.ask("POST", ALL)).document["flags"]
         assert (broken["errorCode"], sound["value"]) == ("PARSE_ERROR", True)
-    await put(east, "flags.checkout.defaultVariant", "old")
+    await east.put("flags.checkout.defaultVariant", "old")
     assert (await evaluate(east, "checkout"))["value"] == "old-checkout"
 
 
@@ -187,7 +182,7 @@ async def test_errors_have_the_codes_of_the_protocol(agent: Served) -> None:
             refused = await agent.ask("POST", path, body=body)
             assert (refused.status, refused.document["errorCode"]) == (400, "INVALID_CONTEXT")
     rule = {"variants": {"a": 1}, "targeting": {"/": [1, {"var": "by"}]}}
-    await put(agent, "flags.rate", rule)
+    await agent.put("flags.rate", rule)
     failed = await agent.ask("POST", ONE.format("rate"), {"context": {"by": 0}})
     assert (failed.status, failed.document["errorCode"]) == (400, "PARSE_ERROR")
 
@@ -211,13 +206,13 @@ async def test_a_token_gets_the_flags_that_it_may_read() -> None:
 
 
 async def test_an_answer_that_has_not_changed_is_not_sent_again(agent: Served) -> None:
-    await put(agent, "flags.checkout", CHECKOUT)
+    await agent.put("flags.checkout", CHECKOUT)
     first = await agent.ask("POST", ALL, {})
     known = {"If-None-Match": first.headers["ETag"]}
     assert (await agent.ask("POST", ALL, {}, headers=known)).status == 304
     german = {"context": {"country": "DE"}}
     assert (await agent.ask("POST", ALL, german, headers=known)).status == 200
-    await put(agent, "flags.checkout.defaultVariant", "new")
+    await agent.put("flags.checkout.defaultVariant", "new")
     assert (await agent.ask("POST", ALL, {}, headers=known)).status == 200
 
 
@@ -234,7 +229,7 @@ async def test_whoever_followed_an_agent_before_its_restart_gets_a_new_ticket(
 async def test_events_tell_also_of_what_changed_before_they_were_followed(agent: Served) -> None:
     [stream] = (await agent.ask("POST", ALL)).document["eventStreams"]
     path = stream["endpoint"]["requestUri"]
-    await put(agent, "flags.dark_mode", True)
+    await agent.put("flags.dark_mode", True)
     async with agent.session.get(agent.url + path) as response:
         while not (line := await response.content.readline()).startswith(b"data: "):
             assert line
@@ -245,7 +240,7 @@ async def test_events_tell_also_of_what_changed_before_they_were_followed(agent:
 async def test_an_agent_without_the_evaluator_tells_plain_values(
     agent: Served, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    await put(agent, "flags", {"checkout": CHECKOUT, "dark_mode": True})
+    await agent.put("flags", {"checkout": CHECKOUT, "dark_mode": True})
     door._compile.cache_clear()
     monkeypatch.setitem(sys.modules, "openfeature.contrib.tools.flagd.core", None)
     assert (await evaluate(agent, "dark_mode"))["value"] is True

@@ -8,19 +8,11 @@ from support.waiting import until
 
 async def write(agent: Served, key: str, value: object, who: str = "author=alice") -> str:
     """The dot of a write, which must succeed."""
-    found = await agent.ask("PUT", f"/v1/state/{key}?{who}", value)
-    assert found.status == 200, found.body
-    return found.document["dot"]
+    return (await agent.put(f"{key}?{who}", value))["dot"]
 
 
 async def versions(agent: Served, key: str) -> list[dict]:
     return (await agent.ask("GET", f"/v1/history/{key}")).document["versions"]
-
-
-async def value(agent: Served, key: str = "app"):
-    """What stands at a key; None for nothing."""
-    found = await agent.ask("GET", f"/v1/state/{key}")
-    return found.document["value"] if found.status == 200 else None
 
 
 async def test_history_is_the_same_at_every_agent(pair):
@@ -65,12 +57,12 @@ async def test_undo_is_a_write_that_says_what_it_undoes(agent):
     dot = await write(agent, "app", {"ttl": 2})
     undone = await agent.ask("POST", "/v1/history/app?author=alice&message=sorry")
     assert (undone.status, undone.document["changed"]) == (200, 2)
-    assert await value(agent) == {"ttl": 1, "ui": True}
+    assert await agent.get("app") == {"ttl": 1, "ui": True}
     assert (await versions(agent, "app"))[0]["message"] == f"sorry (undo of {dot} by alice)"
     await agent.ask("POST", "/v1/history/app?author=alice")
-    assert await value(agent) == {"ttl": 2}
+    assert await agent.get("app") == {"ttl": 2}
     back = await agent.ask("POST", "/v1/history/app.ttl?to=1")
-    assert (back.status, await value(agent)) == (200, {"ttl": 1})
+    assert (back.status, await agent.get("app")) == (200, {"ttl": 1})
 
 
 async def test_a_deletion_is_undone_after_it_was_collected(agent):
@@ -79,7 +71,7 @@ async def test_a_deletion_is_undone_after_it_was_collected(agent):
     state = agent.agent.state
     assert state.collect(state.vector.seen) == 2
     undone = await agent.ask("POST", "/v1/history/app")
-    assert (undone.status, await value(agent)) == (200, {"a": {"b": 1}, "c": [2]})
+    assert (undone.status, await agent.get("app")) == (200, {"a": {"b": 1}, "c": [2]})
 
 
 async def test_undo_is_refused_where_it_would_surprise(agent):
@@ -99,7 +91,7 @@ async def test_undo_is_refused_where_it_would_surprise(agent):
     refused = await agent.ask("POST", "/v1/history/app.ttl?author=bob", headers=stale)
     assert (refused.status, refused.reason) == (412, "precondition-failed")
     forced = await agent.ask("POST", "/v1/history/app.ttl?author=alice&force")
-    assert (forced.status, await value(agent, "app.ttl")) == (200, 1)
+    assert (forced.status, await agent.get("app.ttl")) == (200, 1)
 
 
 async def test_undo_leaves_alone_what_needs_no_history(agent):
@@ -110,7 +102,7 @@ async def test_undo_leaves_alone_what_needs_no_history(agent):
     await write(agent, "app.cnt", 3)
     [before] = [each["dot"] for each in await versions(agent, "app.ttl") if each["value"] == 1]
     assert (await agent.ask("POST", f"/v1/history/app?author=alice&to={before}")).status == 200
-    assert await value(agent) == {"cnt": 3, "ttl": 1}
+    assert await agent.get("app") == {"cnt": 3, "ttl": 1}
     refused = await agent.ask("POST", "/v1/history/app.cnt?author=alice")
     assert (refused.status, refused.reason) == (404, "not-remembered")
     assert "history_exclude" in refused.document["detail"]

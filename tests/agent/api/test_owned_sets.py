@@ -17,26 +17,20 @@ async def apply(agent: Served, owner: str, values: object, query: str = "prefix=
     return found.document
 
 
-async def value(agent: Served, key: str = "app"):
-    """What stands at a key; None for nothing."""
-    found = await agent.ask("GET", f"/v1/state/{key}")
-    return found.document["value"] if found.status == 200 else None
-
-
 async def test_a_set_becomes_exactly_what_its_owner_lists(agent):
     first = await apply(agent, "web", {"ttl": 60, "flags": {"new": True, "old": False}})
     assert first["created"] == ["app.ttl", "app.flags.new", "app.flags.old"]
     second = await apply(agent, "web", {"ttl": 30, "flags": {"new": True}, "name": None})
     assert (second["created"], second["changed"]) == (["app.name"], ["app.ttl"])
     assert (second["deleted"], second["unchanged"]) == (["app.flags.old"], 1)
-    assert await value(agent) == {"ttl": 30, "flags": {"new": True}, "name": None}
+    assert await agent.get("app") == {"ttl": 30, "flags": {"new": True}, "name": None}
 
 
 async def test_keys_of_nobody_stay(agent):
     await agent.ask("PUT", "/v1/state/app.manual", 1)
     await apply(agent, "web", {"ttl": 60})
     await apply(agent, "web", {})
-    assert await value(agent) == {"manual": 1}
+    assert await agent.get("app") == {"manual": 1}
 
 
 async def test_a_repeated_write_changes_nothing(agent):
@@ -57,14 +51,14 @@ async def test_keys_of_another_owner_are_refused_and_nothing_is_written(agent):
         refused = await agent.ask("PUT", "/v1/sets/web?prefix=app", values)
         assert (refused.status, refused.reason) == (409, "held-by-others")
         assert refused.document["held"] == [{"key": "app.limits.rate", "owner": "ops"}]
-    assert await value(agent) == {"limits": {"rate": 5}}
+    assert await agent.get("app") == {"limits": {"rate": 5}}
 
 
 async def test_owners_share_a_prefix(agent):
     await apply(agent, "ops", {"limits": {"rate": 5}})
     await apply(agent, "web", {"limits": {"burst": 9}})
     await apply(agent, "ops", {})
-    assert await value(agent) == {"limits": {"burst": 9}}
+    assert await agent.get("app") == {"limits": {"burst": 9}}
 
 
 async def test_only_keys_below_the_prefix_are_touched(agent):
@@ -78,7 +72,7 @@ async def test_only_keys_below_the_prefix_are_touched(agent):
 async def test_a_dry_run_says_the_same_and_writes_nothing(agent):
     await apply(agent, "web", {"ttl": 60, "old": 1})
     tried = await apply(agent, "web", {"ttl": 30, "new": 1}, "prefix=app&dry_run")
-    assert await value(agent) == {"ttl": 60, "old": 1}
+    assert await agent.get("app") == {"ttl": 60, "old": 1}
     done = await apply(agent, "web", {"ttl": 30, "new": 1})
     assert tried.pop("before") == {"app.ttl": 60, "app.old": 1}
     assert {**tried, "dry_run": False, "dot": done["dot"]} == done
@@ -94,10 +88,10 @@ async def test_edits_of_others_are_taken_back_or_kept(agent):
     assert listed["drifted"] == ["app.name", "app.ttl"]
     kept = await apply(agent, "web", {"ttl": 60, "name": "a", "size": 2}, "prefix=app&keep_edits")
     assert (kept["changed"], kept["kept"]) == (["app.size"], ["app.name", "app.ttl"])
-    assert await value(agent) == {"ttl": 5, "size": 2}
+    assert await agent.get("app") == {"ttl": 5, "size": 2}
     back = await apply(agent, "web", {"ttl": 60, "name": "a", "size": 2})
     assert sorted(back["drifted"]) == ["app.name", "app.ttl"]
-    assert await value(agent) == {"ttl": 60, "name": "a", "size": 2}
+    assert await agent.get("app") == {"ttl": 60, "name": "a", "size": 2}
 
 
 async def test_edited_keys_that_are_not_listed_any_more(agent):
@@ -105,7 +99,7 @@ async def test_edited_keys_that_are_not_listed_any_more(agent):
     await agent.ask("PUT", "/v1/state/app.a", 5)
     kept = await apply(agent, "web", {}, "prefix=app&keep_edits")
     assert (kept["kept"], kept["deleted"]) == (["app.a"], ["app.b"])
-    assert await value(agent) == {"a": 5}
+    assert await agent.get("app") == {"a": 5}
     assert (await agent.ask("GET", "/v1/sets/web")).reason == "not-found"
 
 
@@ -117,14 +111,14 @@ async def test_values_that_were_there_are_adopted_or_replaced(agent):
     found = await apply(agent, "web", values)
     assert (found["unchanged"], found["changed"]) == (1, ["app.other"])
     assert (found["created"], found["deleted"]) == (["app.whole"], ["app.whole.deep"])
-    assert await value(agent) == values
+    assert await agent.get("app") == values
 
 
 async def test_a_set_is_given_up_with_its_keys_or_without(agent):
     await apply(agent, "web", {"a": 1})
     gone = await agent.ask("DELETE", "/v1/sets/web?keep_keys")
     assert (gone.document["kept"], gone.document["deleted"]) == (["app.a"], [])
-    assert await value(agent) == {"a": 1}
+    assert await agent.get("app") == {"a": 1}
     await apply(agent, "ops", {"a": 1})
     gone = await agent.ask("DELETE", "/v1/sets/ops")
     assert gone.document["deleted"] == ["app.a"]
@@ -147,7 +141,7 @@ async def test_a_scalar_gives_way_to_members_of_its_own(agent):
     found = await apply(agent, "web", {"a": {"b": 1}})
     assert (found["created"], found["deleted"]) == (["app.a.b"], ["app.a"])
     await apply(agent, "web", {"a": {}})
-    assert await value(agent) == {"a": {}}
+    assert await agent.get("app") == {"a": {}}
     assert (await apply(agent, "web", {"a": {}}))["unchanged"] == 1
 
 

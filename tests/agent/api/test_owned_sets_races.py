@@ -16,11 +16,6 @@ async def apply(agent: Served, owner: str, values: object, query: str = ""):
     return found.document
 
 
-async def value(agent: Served):
-    """What stands at `app`."""
-    return (await agent.ask("GET", "/v1/state/app")).document["value"]
-
-
 async def owned(agent: Served, owner: str):
     """The keys of an owner and how they are."""
     return (await agent.ask("GET", f"/v1/sets/{owner}")).document
@@ -32,7 +27,7 @@ async def test_a_key_that_both_sides_gave_away_belongs_to_the_later_owner(pair):
         await apply(east, "web", {"ttl": 1, "name": "a"})
         await apply(west, "ops", {"ttl": 2, "rate": 5})
     for agent in pair:
-        assert await value(agent) == {"ttl": 2, "name": "a", "rate": 5}
+        assert await agent.get("app") == {"ttl": 2, "name": "a", "rate": 5}
         assert (await owned(agent, "ops"))["keys"] == ["app.rate", "app.ttl"]
         assert await owned(agent, "web") == {
             "owner": "web",
@@ -51,7 +46,7 @@ async def test_a_set_that_both_sides_wrote_becomes_exact_with_its_next_write(pai
     async with cut(pair):
         await apply(east, "web", {"both": 1, "east": 1})
         await apply(west, "web", {"both": 2, "west": 2})
-    assert await value(east) == {"both": 2, "east": 1, "west": 2}
+    assert await east.get("app") == {"both": 2, "east": 1, "west": 2}
     assert (await apply(east, "web", {"both": 2, "west": 2}))["deleted"] == ["app.east"]
 
 
@@ -62,11 +57,11 @@ async def test_an_edit_beyond_a_cut_counts_as_one(pair):
     async with cut(pair):
         await apply(east, "web", {"edited": 1})
         await west.ask("PUT", "/v1/state/app", {"edited": 5, "dropped": 5})
-    assert await value(east) == {"edited": 5, "dropped": 5}
+    assert await east.get("app") == {"edited": 5, "dropped": 5}
     found = await apply(west, "web", {"edited": 1}, "&keep_edits")
     assert (found["kept"], found["drifted"]) == (["app.edited"], ["app.edited"])
     assert (await apply(east, "web", {"edited": 1}))["changed"] == ["app.edited"]
-    assert await value(east) == {"edited": 1, "dropped": 5}
+    assert await east.get("app") == {"edited": 1, "dropped": 5}
 
 
 async def test_of_many_owners_that_want_a_key_at_once_one_gets_it(agent):
@@ -89,7 +84,7 @@ async def test_edits_that_wait_for_the_disk_are_seen(tmp_path):
             *edits,
             apply(agent, "web", dict.fromkeys(map("k{}".format, range(20)), 1), "&keep_edits"),
         )
-        held = await value(agent)
+        held = await agent.get("app")
         assert set(held.values()) == {"edit"}
 
 
@@ -103,7 +98,7 @@ async def test_no_agent_ever_shows_half_a_set(pair):
 
     async def look() -> None:
         while 20 not in seen:
-            held = await value(west)
+            held = await west.get("app")
             assert len(held) == 400
             [one] = set(held.values())
             seen.add(one)

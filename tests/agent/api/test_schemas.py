@@ -76,7 +76,7 @@ async def test_a_write_that_breaks_a_schema_is_refused(guarded, method, path, va
     assert (found["schema"], found["path"]) == ("app.web", at_fault)
     assert found["reason"] in refused.document["detail"]
     assert found["rule"].startswith("/")
-    assert (await guarded.ask("GET", "/v1/state/app")).document["value"] == {"web": GOOD}
+    assert await guarded.get("app") == {"web": GOOD}
 
 
 async def test_refusals_do_not_quote_values(guarded):

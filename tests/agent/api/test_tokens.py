@@ -43,6 +43,11 @@ async def put(agent: Served, key: str, value: object) -> None:
     assert written.status == 200, written.body
 
 
+async def status_of(agent: Served, token: dict[str, str]) -> int:
+    """200 if the agent accepts the token."""
+    return (await agent.ask("GET", "/v1/token", headers=token)).status
+
+
 @asynccontextmanager
 async def full_of_secrets():
     """Two agents with values, owners, schemas, conflicts and traces in `app.web`, and others that are hidden, and headers of a token
@@ -299,7 +304,7 @@ async def test_only_administrators_manage_tokens():
         listed = await agent.ask("GET", "/v1/tokens", headers=boss)
         assert [each["name"] for each in listed.document["tokens"]] == ["boss", "everything"]
         assert (await agent.ask("DELETE", "/v1/tokens/everything", headers=boss)).status == 200
-        assert (await agent.ask("GET", "/v1/token", headers=everything)).status == 401
+        assert await status_of(agent, everything) == 401
         assert (await agent.ask("PATCH", "/v1/config", {"fanout": 4}, headers=boss)).status == 200
 
 
@@ -344,13 +349,11 @@ async def test_a_new_secret_leaves_the_old_one_its_grace(monkeypatch):
         now = tokens_now(monkeypatch)
         for hours, statuses in ((0, (200, 200)), (1.01, (401, 200)), (2.01, (401, 401))):
             now(hours)
-            found = [
-                (await agent.ask("GET", "/v1/token", headers=each)).status for each in (old, new)
-            ]
+            found = [await status_of(agent, each) for each in (old, new)]
             assert tuple(found) == statuses
         now(1)
         await agent.ask("POST", "/v1/tokens/web", {"grace": "0"}, headers=ADMIN)
-        assert (await agent.ask("GET", "/v1/token", headers=new)).status == 401
+        assert await status_of(agent, new) == 401
 
 
 async def test_a_token_that_is_renewed_twice_keeps_the_secret_in_use():
@@ -358,7 +361,7 @@ async def test_a_token_that_is_renewed_twice_keeps_the_secret_in_use():
         used = await create(agent, "web", read=["app"])
         for grace, status in (("1h", 200), ("1h", 200), ("0", 401)):
             await agent.ask("POST", "/v1/tokens/web", {"grace": grace}, headers=ADMIN)
-            assert (await agent.ask("GET", "/v1/token", headers=used)).status == status
+            assert await status_of(agent, used) == status
 
 
 def tokens_now(monkeypatch):
@@ -373,10 +376,10 @@ async def test_a_token_expires_by_the_time_of_the_swarm(monkeypatch):
     async with one_agent(tokens=FILES) as agent:
         web = await create(agent, "web", read=["app"], lifetime="30m")
         tokens_now(monkeypatch)(1)
-        assert (await agent.ask("GET", "/v1/token", headers=web)).status == 401
+        assert await status_of(agent, web) == 401
         # Most others say that this machine's clock is an hour ahead.
         monkeypatch.setattr(SwarmClock, "corrected", lambda _, wall: wall - 3_600_000)
-        assert (await agent.ask("GET", "/v1/token", headers=web)).status == 200
+        assert await status_of(agent, web) == 200
 
 
 @pytest.mark.parametrize(
@@ -412,7 +415,7 @@ async def test_a_revoked_token_is_refused_by_every_agent_and_its_streams_end():
             revoked = await east.ask("DELETE", "/v1/tokens/web", headers=ADMIN)
             assert revoked.document["token"] is None
             await stream.content.read()  # to its end
-        assert (await west.ask("GET", "/v1/token", headers=web)).status == 401
+        assert await status_of(west, web) == 401
         again = await west.ask("DELETE", "/v1/tokens/web", headers=ADMIN)
         assert again.reason == "not-found"
 
@@ -459,17 +462,9 @@ async def test_each_side_of_a_cut_goes_by_what_it_has():
         async with cut(pair):
             new = await create(west, "new", read=["app"])
             await east.ask("DELETE", "/v1/tokens/web", headers=ADMIN)
-            answers = [
-                (await each.ask("GET", "/v1/token", headers=headers)).status
-                for each in pair
-                for headers in (web, new)
-            ]
+            answers = [await status_of(each, headers) for each in pair for headers in (web, new)]
             assert answers == [401, 401, 200, 200]
-        answers = [
-            (await each.ask("GET", "/v1/token", headers=headers)).status
-            for each in pair
-            for headers in (web, new)
-        ]
+        answers = [await status_of(each, headers) for each in pair for headers in (web, new)]
         assert answers == [401, 200, 401, 200]
 
 

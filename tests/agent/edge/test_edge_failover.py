@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import aiohttp
 import pytest
@@ -38,12 +38,8 @@ async def test_failover_fetches_only_what_is_missing():
 
 def silence_agent(agent: Served, monkeypatch: pytest.MonkeyPatch) -> None:
     """Let it say nothing more to its edges, as if it hung."""
-
-    async def nothing() -> None:
-        pass
-
     for said in ("_beat", "_round"):
-        monkeypatch.setattr(agent.agent.edges, said, nothing)
+        monkeypatch.setattr(agent.agent.edges, said, AsyncMock())
 
 
 async def test_successor_takes_over_from_a_silent_agent(monkeypatch: pytest.MonkeyPatch):
@@ -150,8 +146,7 @@ def hello(**others: object) -> bytes:
 async def test_edge_that_stops_reading_is_dropped(monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(attended, "STALLED_SECONDS", 3.0)
     async with one_agent() as agent, edge_of(agent) as edge:
-        host, _, port = agent.server.address.rpartition(":")
-        reader, writer = await asyncio.open_connection(host, int(port), limit=1024)
+        reader, writer = await agent.connect(limit=1024)
         writer.transport.get_extra_info("socket").setsockopt(1, 8, 4096)  # SO_RCVBUF
         writer.write(
             b"GET /v1/replica?swarm=tests HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade\r\n"

@@ -7,8 +7,7 @@ import json
 import os
 import signal
 import sys
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,36 +18,13 @@ from gossipswarm_agent.edge.config import edge_config
 from gossipswarm_agent.runtime.config import ConfigError
 from gossipswarm_agent.runtime.configuration import load
 from support import ROOT
-from support.agent.agent_program import PROGRAM, Program, fails, program, replace
-from support.agent.loopback import HOST
-from support.ports import free_port
+from support.agent.agent_program import Program, fails, program, replace
 from support.waiting import until
 
 
-@asynccontextmanager
-async def edge_program(
-    directory: Path, upstream: Sequence[str], *flags: str
-) -> AsyncIterator[Program]:
-    api = free_port()
-    log = directory / "edge.log"
-    with log.open("wb") as stderr:
-        process = await asyncio.create_subprocess_exec(
-            *PROGRAM,
-            *("--role", "edge", "--name", "edge", "--region", "us-east", "--swarm", "test"),
-            *("--upstream", ",".join(url.removeprefix("http://") for url in upstream)),
-            *("--api-port", str(api)),
-            *flags,
-            stderr=stderr,
-        )
-        try:
-            await until(
-                lambda: b"edge started" in log.read_bytes() or process.returncode is not None
-            )
-            yield Program(process, f"http://{HOST}:{api}", log)
-        finally:
-            if process.returncode is None:
-                process.kill()
-            await process.wait()
+def edge_program(directory: Path, upstream: Sequence[str], *flags: str):
+    addresses = ",".join(url.removeprefix("http://") for url in upstream)
+    return program(directory, "edge", "--upstream", addresses, *flags, role="edge")
 
 
 async def is_ready(running: Program) -> bool:
@@ -66,12 +42,11 @@ async def put(running: Program, key: str, value: Any) -> int:
 @pytest.mark.slow
 async def test_edge_survives_hanging_and_dying_agents(tmp_path: Path) -> None:
     """Its readers never see an older value; started again without any agent, it serves the last one."""
-    saved = ("--data-dir", str(tmp_path / "edge"))
     async with program(tmp_path, "one") as one:
         seeds = ("--seeds", (await one.get("/v1/agent"))["gossip"])
         async with (
             program(tmp_path, "two", *seeds) as two,
-            edge_program(tmp_path, [one.api, two.api], *saved) as edge,
+            edge_program(tmp_path, [one.api, two.api]) as edge,
         ):
             agents = {"one": one, "two": two}
             for running in (one, two, edge):
@@ -112,7 +87,7 @@ async def test_edge_survives_hanging_and_dying_agents(tmp_path: Path) -> None:
             edge.process.send_signal(signal.SIGTERM)
             assert await edge.process.wait() == 0
 
-    async with edge_program(tmp_path, [one.api], *saved) as edge:
+    async with edge_program(tmp_path, [one.api]) as edge:
         reading = await edge.get("/v1/state/counter")
         assert (reading["value"], reading["degraded"]) == (30, True)
         assert await put(edge, "k", 2) == 503

@@ -19,7 +19,7 @@ from gossipswarm_agent.runtime.config import Seed
 from support.agent.application import application
 from support.agent.edges import edge_of
 from support.agent.projection import projected, shows
-from support.agent.served import Served, one_agent
+from support.agent.served import one_agent
 from support.waiting import until
 
 NOBODY = [Seed("127.0.0.1", 9)]
@@ -30,20 +30,14 @@ def project(path: Path, **more: Any) -> dict[str, Any]:
     return {"project": parse_projections([projected(path, **more)]), "level": False}
 
 
-async def write(agent: Served, key: str, value: Any) -> dict[str, Any]:
-    answer = await agent.ask("PUT", f"/v1/state/{key}", value)
-    assert answer.status == 200, answer
-    return dict(answer.document)
-
-
 async def test_edge_writes_files_and_shows_trials(tmp_path: Path):
     file = tmp_path / "app.json"
     async with one_agent() as agent, edge_of(agent, prefixes=["app"], **project(file)) as served:
         await until(lambda: served.edge.unreadiness is None)
         assert shows(file, {})
         assert [each.name for each in served.edge.metrics.collect() if "projection" in each.name]
-        await write(agent, "app", {"ttl": 60, "size": 1})
-        await write(agent, "canary.us-east.app.ttl", 5)
+        await agent.put("app", {"ttl": 60, "size": 1})
+        await agent.put("canary.us-east.app.ttl", 5)
         await until(lambda: shows(file, {"ttl": 5, "size": 1}))
         await agent.agent.write([Mutation("delete", "canary")])
         await until(lambda: shows(file, {"ttl": 60, "size": 1}))
@@ -56,8 +50,8 @@ async def test_agent_knows_which_version_the_application_uses(tmp_path: Path):
         one_agent() as agent,
         edge_of(agent, **project(file, reload={"http": app.url})),
     ):
-        written = await write(agent, "app", {"ttl": 60})
-        elsewhere = await write(agent, "other", 1)
+        written = await agent.put("app", {"ttl": 60})
+        elsewhere = await agent.put("other", 1)
 
         async def applied(dot: str) -> Any:
             [known] = (await agent.ask("GET", f"/v1/edges?dot={dot}")).document["edges"]
@@ -79,7 +73,7 @@ async def test_edge_without_agents_writes_saved_state(
     monkeypatch.setattr(edges, "ALONE_SECONDS", 0.2)
     file, data = tmp_path / "app.json", tmp_path / "data"
     async with one_agent() as agent, edge_of(agent, data_dir=data, **project(file)):
-        await write(agent, "app", {"ttl": 60})
+        await agent.put("app", {"ttl": 60})
         await until(lambda: shows(file, {"ttl": 60}))
     file.unlink()
     async with edge_of(upstream=NOBODY, data_dir=data, **project(file)) as served:
@@ -95,7 +89,7 @@ async def test_old_saved_state_does_not_revert_a_file(
     async with one_agent() as agent:
         for ttl in (1, 2):
             async with edge_of(agent, data_dir=data, **project(file)):
-                await write(agent, "app", {"ttl": ttl})
+                await agent.put("app", {"ttl": ttl})
                 await until(lambda ttl=ttl: shows(file, {"ttl": ttl}))
             if ttl == 1:
                 shutil.copytree(data, older)

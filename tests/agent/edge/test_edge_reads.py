@@ -120,7 +120,7 @@ async def test_saved_state_is_served_at_a_start_without_agents(
         async with edge_of(agent, data_dir=tmp_path):
             pass
     async with edge_of(agent, data_dir=tmp_path, level=False) as edge:
-        assert (await edge.ask("GET", "/v1/state/k")).document["value"] == {"x": 1}
+        assert await edge.get("k") == {"x": 1}
         # It may be old: first an agent is looked for that has what followed.
         assert (await edge.ask("GET", "/readyz")).status == 503
         monkeypatch.setattr(edge.agent, "_alone_at", 0.0)
@@ -175,7 +175,7 @@ async def test_edge_with_prefixes_answers_for_no_other_keys():
         await agent.ask("PUT", "/v1/state/app.config.x", 1)
         await agent.ask("PUT", "/v1/state/other", 1)
         async with edge_of(agent, prefixes=["app.config"]) as edge:
-            assert (await edge.ask("GET", "/v1/state/app.config")).document["value"] == {"x": 1}
+            assert await edge.get("app.config") == {"x": 1}
             for key in ("other", "app", "app.configuration"):
                 assert (await edge.ask("GET", f"/v1/state/{key}")).reason == "not-held"
             await agent.ask("PUT", "/v1/state/canary.us-east.app.config.x", 2)

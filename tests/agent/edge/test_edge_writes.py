@@ -33,10 +33,10 @@ async def test_edge_reads_its_own_writes():
         for number in range(20):
             put = await edge.ask("PUT", "/v1/state/app", {"x": number, "y": number})
             assert (put.status, put.document["agent"]) == (200, "agent-0")
-            assert (await edge.ask("GET", "/v1/state/app.x")).document["value"] == number
+            assert await edge.get("app.x") == number
         patched = await edge.ask("PATCH", "/v1/state/app", {"y": None, "z": 1})
         assert patched.document["changed"] == 2
-        assert (await edge.ask("GET", "/v1/state/app")).document["value"] == {"x": 19, "z": 1}
+        assert await edge.get("app") == {"x": 19, "z": 1}
         assert (await edge.ask("DELETE", "/v1/state/app.z")).status == 200
         assert (await edge.ask("GET", "/v1/state/app.z")).status == 404
         assert edge.edge.state.read("app").etag == agent.agent.read("app").etag

@@ -11,6 +11,7 @@ import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -129,12 +130,9 @@ async def test_agent_never_signals_itself(tmp_path: Path) -> None:
 async def test_process_of_another_user_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def refuse(pid: int, number: int) -> None:
-        raise PermissionError
-
     pid_file = tmp_path / "app.pid"
     pid_file.write_text(str(os.getppid()))
-    monkeypatch.setattr(os, "kill", refuse)
+    monkeypatch.setattr(os, "kill", Mock(side_effect=PermissionError))
     told = await attempt(signal="HUP", process=str(pid_file))
     assert (told.result, told.again) == ("failed", True)
     assert f"may not signal process {os.getppid()}: it runs as another user" in told.detail

@@ -2,34 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any
 
-import aiohttp
-
-from gossipswarm_agent.api.server import serve
-from gossipswarm_agent.runtime.ports import bind_api
+from gossipswarm_agent.project.projections import parse_projections
 from support.agent.agents import put
 from support.agent.disks import small_disk
-from support.agent.projection import follower_of, metric, projected, projecting, shows
-from support.agent.served import Served
+from support.agent.projection import follower_of, metric, projected, shows
+from support.agent.served import one_agent
 from support.waiting import until
 
 
-@asynccontextmanager
-async def served(*entries: dict[str, Any]) -> AsyncIterator[Served]:
-    async with projecting(*entries) as agent, aiohttp.ClientSession() as session:
-        server = await serve(agent, bind_api("127.0.0.1"))
-        try:
-            yield Served(agent, server, session)
-        finally:
-            await server.close()
-
-
 async def test_each_projection_is_described(file: Path) -> None:
-    async with served(projected(file)) as one:
+    async with one_agent(project=parse_projections([projected(file)])) as one:
         written = (await one.ask("PUT", "/v1/state/app", {"ttl": 60})).document
 
         def on_disk() -> bool:
@@ -65,7 +49,7 @@ async def test_each_projection_is_described(file: Path) -> None:
 async def test_receipts_say_whether_a_write_is_in_the_files(tmp_path: Path) -> None:
     """No number of a version could: it stays when a member is added, and falls when deletions are collected."""
     with small_disk(tmp_path / "disk", 64) as disk:
-        async with served(projected(disk / "app.json")) as one:
+        async with one_agent(project=parse_projections([projected(disk / "app.json")])) as one:
 
             async def has(dot: str) -> bool:
                 found = (await one.ask("GET", f"/v1/projections?dot={dot}")).document
@@ -91,7 +75,7 @@ async def test_receipts_say_whether_a_write_is_in_the_files(tmp_path: Path) -> N
 
 
 async def test_agent_without_projections_lists_none() -> None:
-    async with served() as one:
+    async with one_agent() as one:
         assert (await one.ask("GET", "/v1/projections")).document == {"projections": []}
         assert (await one.ask("GET", "/readyz")).document == {"status": "ready"}
         assert b"gossipswarm_projection_" not in (await one.ask("GET", "/metrics")).body
@@ -101,7 +85,7 @@ async def test_readiness_reports_trouble_with_files(tmp_path: Path) -> None:
     """An agent is not ready before its files are written; what fails later is told beside "ready"."""
     with small_disk(tmp_path / "disk", 32) as disk:
         file = disk / "config" / "app.json"
-        async with served(projected(file)) as one:
+        async with one_agent(project=parse_projections([projected(file)])) as one:
             await until(lambda: follower_of(one.agent).trouble)
             answer = await one.ask("GET", "/readyz")
             assert (answer.status, answer.reason) == (503, "not-ready")
@@ -118,7 +102,9 @@ async def test_readiness_reports_trouble_with_files(tmp_path: Path) -> None:
 
 
 async def test_probes_are_told_no_names_of_keys(tmp_path: Path) -> None:
-    async with served(projected(tmp_path / "app.env", format="env")) as one:
+    async with one_agent(
+        project=parse_projections([projected(tmp_path / "app.env", format="env")])
+    ) as one:
         await until(lambda: one.agent.ready)
         await one.agent.write(put("app.payroll", "two\nlines"))
         await until(lambda: follower_of(one.agent).trouble)

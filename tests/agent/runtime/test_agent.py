@@ -4,9 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import resource
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -20,6 +17,7 @@ from gossipswarm_agent.runtime.departure import NotHandedOver
 from gossipswarm_agent.runtime.journal_recovery import JournalError, JournalLocked
 from gossipswarm_agent.runtime.ports import PortInUse, bind_gossip
 from support.agent.agents import config_of, new_key, put, running, seed_of, swarm
+from support.agent.disks import full_disk
 from support.agent.loopback import HOST
 from support.waiting import SECONDS, until
 
@@ -182,17 +180,6 @@ async def test_startup_errors_name_the_cause(tmp_path: Path) -> None:
     taken.close()
     async with running(config_of("a", data_dir=data, gossip_port=taken.port)) as agent:
         assert agent.gossip_address == f"{HOST}:{taken.port}"
-
-
-@contextmanager
-def full_disk(largest: int) -> Iterator[None]:
-    """No file may grow beyond this many bytes meanwhile."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (largest, hard))
-    try:
-        yield
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
 
 
 async def test_full_disks_refuse_writes_until_there_is_space(tmp_path: Path, monkeypatch) -> None:

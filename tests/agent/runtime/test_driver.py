@@ -7,6 +7,7 @@ import random
 import time
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+from unittest.mock import Mock
 
 from gossipswarm_agent.core.wire.frames import Frame, Inbound
 from gossipswarm_agent.core.wire.messages import Digest, encode
@@ -65,18 +66,10 @@ async def test_only_distant_deadlines_are_coalesced() -> None:
 async def test_idle_agents_rarely_wake_up() -> None:
     async with running(config_of("a", declared={"a": "us-east"})) as agent:
         await asyncio.sleep(0.5)
-        ticks = 0
-        handle = agent.node.handle
-
-        def counting(event, now):
-            nonlocal ticks
-            ticks += 1
-            return handle(event, now)
-
-        agent.node.handle = counting
+        agent.node.handle = handle = Mock(wraps=agent.node.handle)
         began = time.monotonic()
         await asyncio.sleep(1.0)
-        assert ticks <= 15 * (time.monotonic() - began)
+        assert handle.call_count <= 15 * (time.monotonic() - began)
 
 
 async def test_a_bug_in_one_frame_affects_no_other(monkeypatch, caplog, tmp_path: Path) -> None:

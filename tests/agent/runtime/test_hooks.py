@@ -25,6 +25,7 @@ from gossipswarm_agent.runtime.agent import Agent
 from support import ROOT
 from support.agent.agents import config_of, put, running, swarm
 from support.agent.loopback import HOST
+from support.cli.local_swarms import is_alive
 from support.waiting import SECONDS, until
 
 EXAMPLE = ROOT / "examples/hooks/coordination.yaml"
@@ -188,16 +189,8 @@ async def test_hanging_programs_are_killed_with_their_children(tmp_path: Path) -
     assert outcome.status == "failed"
     assert "not done within 1s" in outcome.message
 
-    def is_alive(pid: str) -> bool:
-        try:
-            return ") Z " not in Path(f"/proc/{pid}/stat").read_text()
-        except OSError:
-            return False
-
-    for pid in (
-        mark.read_text().split() if mark.exists() else ()
-    ):  # on a busy machine it had no time to start
-        await until(lambda: not is_alive(pid))  # noqa: B023
+    if mark.exists():  # on a busy machine it had no time to start
+        await until(lambda: not any(is_alive(int(pid)) for pid in mark.read_text().split()))
 
 
 async def test_hanging_hooks_never_delay_the_agent(tmp_path: Path) -> None:

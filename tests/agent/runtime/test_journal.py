@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import os
-import resource
 import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -18,6 +18,7 @@ from gossipswarm_agent.runtime import journal as journals
 from gossipswarm_agent.runtime import journal_format as form
 from gossipswarm_agent.runtime.journal import Journal
 from gossipswarm_agent.runtime.journal_recovery import DiskFull, JournalError
+from support.agent.disks import full_disk
 
 FEW = settings(max_examples=60, suppress_health_check=list(HealthCheck))
 RECORDS = [b"record %d " % number + b"x" * (number * 7) for number in range(20)]
@@ -223,13 +224,8 @@ async def test_damaged_snapshots_are_salvaged_and_set_aside(tmp_path: Path, dama
 
 async def test_full_disks_append_all_or_nothing(tmp_path: Path) -> None:
     journal = await written(tmp_path, [b"before"])
-    soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (200, hard))
-    try:
-        with pytest.raises(DiskFull, match="File too large"):
-            journal.append([b"fits", b"y" * 500])
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
+    with full_disk(200), pytest.raises(DiskFull, match="File too large"):
+        journal.append([b"fits", b"y" * 500])
     journal.append([b"after"])
     await journal.sync()
     assert read_back(tmp_path).records == [b"before", b"after"]
@@ -239,11 +235,7 @@ async def test_full_disks_append_all_or_nothing(tmp_path: Path) -> None:
 async def test_a_failed_fsync_requires_a_snapshot(tmp_path: Path, monkeypatch) -> None:
     journal = await written(tmp_path, [b"before"])
     real = os.fdatasync
-
-    def broken(descriptor: int) -> None:
-        raise OSError(5, "Input/output error")
-
-    monkeypatch.setattr(os, "fdatasync", broken)
+    monkeypatch.setattr(os, "fdatasync", Mock(side_effect=OSError(5, "Input/output error")))
     journal.append([b"doubtful"])
     with pytest.raises(JournalError, match="Input/output error"):
         await journal.sync()

@@ -12,14 +12,12 @@ import msgspec
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from prometheus_client import generate_latest
-from prometheus_client.parser import text_string_to_metric_families
 
 from gossipswarm_agent.core.wire import messages
 from gossipswarm_agent.runtime.admission import Admission
 from gossipswarm_agent.runtime.agent import Agent
 from gossipswarm_agent.runtime.keyring import Keyring
-from support.agent.agents import config_of, meet, put, running, seed_of, swarm
+from support.agent.agents import config_of, meet, put, running, samples, seed_of, swarm
 from support.agent.loopback import HOST, KEY
 from support.waiting import until
 
@@ -98,14 +96,8 @@ def message(kind: type) -> st.SearchStrategy[bytes]:
 
 
 def dropped(agent: Agent) -> dict[str, float]:
-    text = generate_latest(agent.metrics).decode()
-    return {
-        sample.labels["reason"]: sample.value
-        for family in text_string_to_metric_families(text)
-        if family.name == "gossipswarm_dropped_packets"
-        for sample in family.samples
-        if sample.name.endswith("_total")
-    }
+    counts = samples(agent).get("gossipswarm_dropped_packets_total", {})
+    return {reason: count for (reason,), count in counts.items()}
 
 
 class Insider:
@@ -190,7 +182,7 @@ async def test_frames_of_strangers_are_counted_by_reason() -> None:
             for datagram in (
                 b"",
                 b"\x01\x00" + sealed[:30],
-                b"\x01\x00" + sealed[:-1] + b"\x00",
+                b"\x01\x00" + sealed[:-1] + bytes([sealed[-1] ^ 1]),
                 b"\x01\x00\x63" + sealed[1:],
                 b"\x01\x00" + Keyring("other", [KEY]).seal(b"x"),
                 b"\x01\x00" + Keyring("test", [bytes(32)]).seal(b"x"),

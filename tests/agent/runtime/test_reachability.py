@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import asyncio
 
-import pytest
-
 from gossipswarm_agent.runtime import reaching
 from gossipswarm_agent.runtime.agent import Agent
 from gossipswarm_agent.runtime.drops import DropList
@@ -15,24 +13,14 @@ from support.ports import free_port
 from support.waiting import until
 
 
-def address_of(agent: Agent) -> tuple[str, int]:
-    return HOST, agent.node.identity.port
-
-
-@pytest.fixture
-def patient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """An answer is waited for as long as it takes."""
-    monkeypatch.setattr(reaching, "PROBE_SECONDS", 60.0)
-
-
 async def ways(source: Agent, target: Agent) -> dict[str, bool]:
     flows = await source.transport.reaching.probe((HOST, target.node.identity.port))
     assert all((flow.rtt_ms is not None) == flow.open for flow in flows if flow.kind == "udp")
     return {f"{flow.age} {flow.kind}": flow.open for flow in flows}
 
 
-@pytest.mark.usefixtures("patient")
-async def test_probes_try_new_and_existing_connections() -> None:
+async def test_probes_try_new_and_existing_connections(monkeypatch) -> None:
+    monkeypatch.setattr(reaching, "PROBE_SECONDS", 60.0)  # a busy machine answers late
     async with peers(3) as (one, other, third):
         one.send(other, b"\x91" + b"x" * 5000)
         await until(lambda: other.inbound)

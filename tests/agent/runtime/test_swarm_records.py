@@ -12,7 +12,7 @@ from gossipswarm_agent.runtime import partitions, records
 from gossipswarm_agent.runtime.drops import DropList
 from gossipswarm_agent.runtime.records import HISTORY_KEY, METRICS_KEY
 from support import ROOT
-from support.agent.agents import put, swarm
+from support.agent.agents import drop_regions, put, samples, swarm
 from support.waiting import SECONDS, until
 
 PROMISED = {
@@ -21,15 +21,6 @@ PROMISED = {
     "journal_bytes", "leaves", "tombstones", "event_loop_lag_seconds", "queue_depth",
     "clock_skew_seconds", "degraded", "build_info",
 }  # fmt: skip
-
-
-def samples(agent) -> dict[str, dict[tuple[str, ...], float]]:
-    """Values by name and label values."""
-    found: dict[str, dict[tuple[str, ...], float]] = {}
-    for family in text_string_to_metric_families(generate_latest(agent.metrics).decode()):
-        for sample in family.samples:
-            found.setdefault(sample.name, {})[tuple(sample.labels.values())] = sample.value
-    return found
 
 
 @pytest.fixture(autouse=True)
@@ -53,7 +44,7 @@ async def test_convergence_of_traced_writes_is_recorded(origin: int) -> None:
 async def test_healed_partitions_are_recorded(monkeypatch) -> None:
     monkeypatch.setattr(partitions, "SETTLE_SECONDS", 3600.0)
     async with swarm(["us-east", "us-west"]) as (east, west):
-        east.transport.set_drops(DropList(frozenset({"us-west"}), frozenset({"us-west"})))
+        drop_regions(east, "us-west")
         await until(lambda: east.partitions.history and west.partitions.history)
         await east.write(put("k", 1))
         await west.write(put("k", 2))
@@ -84,7 +75,7 @@ async def test_values_that_break_a_schema_only_together_are_told(monkeypatch) ->
             agent.subscribe(told.append)
         await east.write([schema], system=True)
         await until(lambda: west.read("$schema") is not None)
-        east.transport.set_drops(DropList(frozenset({"us-west"}), frozenset({"us-west"})))
+        drop_regions(east, "us-west")
         await until(lambda: east.partitions.history and west.partitions.history)
         await east.write(put("app.a", 1))
         await west.write(put("app.b", 2))

@@ -6,6 +6,7 @@ import pytest
 
 from gossipctl.local.errors import LocalError
 from gossipctl.local.manifest import parse
+from support.cli.local_swarms import refusal
 
 
 def manifest(**spec):
@@ -101,10 +102,9 @@ def test_encryption_is_on_unless_disabled():
     ],
 )
 def test_invalid_fields_are_explained(spec, message):
-    with pytest.raises(LocalError) as refused:
-        parse(manifest(**spec))
-    assert refused.value.exit == 2
-    assert message in f"{refused.value.message}\n{refused.value.hint}"
+    error = refusal(parse, manifest(**spec))
+    assert error.exit == 2
+    assert message in f"{error.message}\n{error.hint}"
 
 
 @pytest.mark.parametrize(

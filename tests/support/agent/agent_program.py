@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import subprocess
 import sys
 from collections.abc import AsyncIterator
@@ -26,14 +25,8 @@ from support.waiting import SECONDS, until
 PROGRAM = [sys.executable, "-c", "from gossipswarm_agent.main import run; run()"]
 
 
-def fails(*flags: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [*PROGRAM, *flags],
-        env={**os.environ, **environment},
-        capture_output=True,
-        text=True,
-        timeout=SECONDS,
-    )
+def fails(*flags: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([*PROGRAM, *flags], capture_output=True, text=True, timeout=SECONDS)
 
 
 def replace(file: Path, text: str) -> None:
@@ -65,17 +58,19 @@ class Program:
 
 
 @asynccontextmanager
-async def program(directory: Path, name: str, *flags: str) -> AsyncIterator[Program]:
+async def program(
+    directory: Path, name: str, *flags: str, role: str = "agent"
+) -> AsyncIterator[Program]:
     """A process of its own, killed at the end if it still runs."""
     (port,) = free_ports(1)
     log = directory / f"{name}.log"
     with log.open("wb") as stderr:
         process = await asyncio.create_subprocess_exec(
-            *PROGRAM, *_flags(directory, name, port), *flags, stderr=stderr
+            *PROGRAM, *_flags(directory, name, port, role), *flags, stderr=stderr
         )
         try:
             await until(
-                lambda: b"agent started" in log.read_bytes() or process.returncode is not None
+                lambda: f"{role} started" in log.read_text() or process.returncode is not None
             )
             yield Program(process, f"http://{HOST}:{port}", log)
         finally:
@@ -106,10 +101,10 @@ async def program_here(
         await asyncio.wait([task])
 
 
-def _flags(directory: Path, name: str, api_port: int) -> list[str]:
+def _flags(directory: Path, name: str, api_port: int, role: str = "agent") -> list[str]:
+    flags = ["--name", name, "--region", "us-east", "--swarm", "test"]
+    flags += ["--api-port", str(api_port), "--data-dir", str(directory / name)]
+    if role == "edge":
+        return [*flags, "--role", "edge"]
     (directory / "keys").write_text(KEY_TEXT)
-    return [
-        *("--name", name, "--region", "us-east", "--swarm", "test", "--gossip-port", "0"),
-        *("--keys-file", str(directory / "keys"), "--data-dir", str(directory / name)),
-        *("--api-port", str(api_port)),
-    ]
+    return [*flags, "--gossip-port", "0", "--keys-file", str(directory / "keys")]

@@ -10,6 +10,9 @@ from itertools import repeat
 from pathlib import Path
 from typing import Any
 
+from prometheus_client import generate_latest
+from prometheus_client.parser import text_string_to_metric_families
+
 from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.runtime.agent import Agent
 from gossipswarm_agent.runtime.config import AgentConfig, Seed
@@ -81,3 +84,12 @@ async def meet(agents: Sequence[Agent]) -> None:
     """Wait until each of these agents knows all others and is ready."""
     others = len(agents) - 1
     await until(lambda: all(a.ready and len(a.node.membership.live()) == others for a in agents))
+
+
+def samples(agent: Agent) -> dict[str, dict[tuple[str, ...], float]]:
+    """Its metrics, by name and label values."""
+    found: dict[str, dict[tuple[str, ...], float]] = {}
+    for family in text_string_to_metric_families(generate_latest(agent.metrics).decode()):
+        for sample in family.samples:
+            found.setdefault(sample.name, {})[tuple(sample.labels.values())] = sample.value
+    return found

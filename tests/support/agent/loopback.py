@@ -19,7 +19,7 @@ HOST = "127.0.0.1"
 class Peer:
     """A transport and all that it let through."""
 
-    def __init__(self, keyring: Keyring, datagram_limit: int, rotation_seconds: float) -> None:
+    def __init__(self, keyring: Keyring, rotation_seconds: float) -> None:
         sockets = bind_gossip(HOST)
         self.address = (HOST, sockets.port)
         self.keyring = keyring
@@ -30,7 +30,7 @@ class Peer:
             HOST,
             keyring,
             self.inbound.extend,
-            datagram_limit=datagram_limit,
+            datagram_limit=1400,
             rng=random.Random(1),
             rotation_seconds=rotation_seconds,
         )
@@ -58,19 +58,13 @@ class Peer:
 
 @asynccontextmanager
 async def peers(
-    count: int,
-    *,
-    swarm: str = "test",
-    key: bytes | None = KEY,
-    datagram_limit: int = 1400,
-    rotation_seconds: float = 3600.0,
+    count: int, *, swarm: str = "test", rotation_seconds: float = 3600.0
 ) -> AsyncIterator[list[Peer]]:
     """That many started transports of one swarm."""
     async with AsyncExitStack() as stack:
         made = []
         for _ in range(count):
-            keyring = Keyring(swarm, [] if key is None else [key])
-            peer = Peer(keyring, datagram_limit, rotation_seconds)
+            peer = Peer(Keyring(swarm, [KEY]), rotation_seconds)
             stack.push_async_callback(peer.transport.close)
             await peer.transport.start()
             made.append(peer)

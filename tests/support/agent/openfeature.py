@@ -25,12 +25,11 @@ _KINDS = {bool: "boolean", str: "string", int: "integer", float: "float"}
 
 async def python(url: str, name: str, default: Any, **context: Any) -> FlagEvaluationDetails[Any]:
     """What the Python SDK says of a flag, for somebody whom these attributes describe."""
-    key = context.pop("targeting_key", None)
     asked = f"get_{_KINDS.get(type(default), 'object')}_details"
 
     def ask() -> FlagEvaluationDetails[Any]:
         api.set_provider_and_wait(OFREPProvider(url, timeout=SECONDS), url)
-        return getattr(api.get_client(url), asked)(name, default, EvaluationContext(key, context))
+        return getattr(api.get_client(url), asked)(name, default, EvaluationContext(None, context))
 
     return await asyncio.to_thread(ask)
 

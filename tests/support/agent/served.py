@@ -17,7 +17,7 @@ from gossipswarm_agent.runtime.agent import Agent
 from gossipswarm_agent.runtime.config import Tokens
 from gossipswarm_agent.runtime.drops import DropList
 from gossipswarm_agent.runtime.ports import bind_api
-from support.agent.agents import swarm
+from support.agent.agents import drop_regions, swarm
 from support.agent.loopback import HOST
 from support.waiting import SECONDS, until
 
@@ -78,6 +78,16 @@ class Served:
             timeout=aiohttp.ClientTimeout(total=SECONDS),
         ) as response:
             return Answer(response.status, response.headers, await response.read())
+
+    async def get(self, key: str) -> Any:
+        """The value at a key, which must exist."""
+        return (await self.ask("GET", f"/v1/state/{key}")).document["value"]
+
+    async def put(self, key: str, value: Any) -> Any:
+        """The answer to a write, which must succeed."""
+        answer = await self.ask("PUT", f"/v1/state/{key}", value)
+        assert answer.status == 200, answer
+        return answer.document
 
     async def connect(self, **options: Any) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """A connection that says nothing by itself."""
@@ -143,8 +153,8 @@ async def agree(pair: list[Served]) -> None:
 async def cut(pair: list[Served]) -> AsyncIterator[None]:
     """Neither of two agents, in us-east and us-west, hears the other within; afterwards they agree."""
     east, west = pair
-    east.agent.transport.set_drops(DropList(frozenset({"us-west"}), frozenset({"us-west"})))
-    west.agent.transport.set_drops(DropList(frozenset({"us-east"}), frozenset({"us-east"})))
+    drop_regions(east.agent, "us-west")
+    drop_regions(west.agent, "us-east")
     yield
     for agent in pair:
         agent.agent.transport.set_drops(DropList())

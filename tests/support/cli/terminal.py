@@ -16,17 +16,16 @@ from collections.abc import Mapping
 from support.cli.gossipctl_process import GOSSIPCTL
 from support.waiting import wait_until
 
+_ROWS, _COLUMNS = 40, 100
 _ESCAPES = re.compile(r"\x1b(?:\[[0-9;?]*[A-Za-z]|[()][A-Z0-9]|[=>])")
 
 
 class Terminal:
     """gossipctl in a pseudo-terminal."""
 
-    def __init__(
-        self, environment: Mapping[str, str], *arguments: str, columns: int = 100, rows: int = 40
-    ) -> None:
+    def __init__(self, environment: Mapping[str, str], *arguments: str) -> None:
         self._ours, theirs = pty.openpty()
-        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
+        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", _ROWS, _COLUMNS, 0, 0))
         self._process = subprocess.Popen(
             [GOSSIPCTL, *arguments],
             env={**environment, "TERM": "xterm-256color"},
