@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from gossipswarm_client import AsyncClient, Client
-from support.agent.served import Served
+from support.agent.served import Served, one_agent, served
 
 
 class Blocking:
@@ -54,3 +54,23 @@ def connect(request) -> Connect:
                 yield Blocking(client)
 
     return connected
+
+
+@pytest.fixture
+async def agent() -> AsyncIterator[Served]:
+    async with one_agent() as found:
+        yield found
+
+
+@pytest.fixture
+async def client(connect: Any, agent: Served) -> AsyncIterator[Any]:
+    """A client of that agent."""
+    async with connect(agent) as connected:
+        yield connected
+
+
+@pytest.fixture
+async def client_of_two(connect: Any) -> AsyncIterator[Any]:
+    """A client of the agent in us-east, where there is another in us-west."""
+    async with served("us-east", "us-west") as [east, _], connect(east) as connected:
+        yield connected

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
@@ -25,29 +24,9 @@ from gossipswarm_client import (
     Unauthorised,
     Unreachable,
 )
-from support.agent.served import Served, one_agent, served
+from support.agent.served import one_agent
 from support.ports import free_port
 from support.waiting import SECONDS, until
-
-
-@pytest.fixture
-async def agent() -> AsyncIterator[Served]:
-    async with one_agent() as found:
-        yield found
-
-
-@pytest.fixture
-async def client(connect: Any, agent: Served) -> AsyncIterator[Any]:
-    """A client of that agent."""
-    async with connect(agent) as connected:
-        yield connected
-
-
-@pytest.fixture
-async def client_of_two(connect: Any) -> AsyncIterator[Any]:
-    """A client of the agent in us-east, where there is another in us-west."""
-    async with served("us-east", "us-west") as [east, _], connect(east) as connected:
-        yield connected
 
 
 async def test_values_are_set_read_patched_and_deleted(client):

@@ -25,18 +25,16 @@ async def test_sets_are_written_read_and_given_up(connect):
         assert (await client.get("app.ttl")).value == 60
 
 
-async def test_receipts_of_a_set_can_be_waited_for_later(connect):
-    async with served("us-east", "us-west") as [east, _], connect(east) as client:
-        await client.apply_set("web", {"ttl": 60})
-        assert (await client.wait_for(threshold=1.0)).received == 2
+async def test_receipts_of_a_set_can_be_waited_for_later(client_of_two):
+    await client_of_two.apply_set("web", {"ttl": 60})
+    assert (await client_of_two.wait_for(threshold=1.0)).received == 2
 
 
-async def test_keys_of_others_are_named_in_the_error(connect):
-    async with one_agent() as agent, connect(agent) as client:
-        await client.apply_set("ops", {"ttl": 60}, prefix="app")
-        with pytest.raises(HeldByOthers) as refused:
-            await client.apply_set("web", {"ttl": 1}, prefix="app")
-        assert refused.value.held == [{"key": "app.ttl", "owner": "ops"}]
+async def test_keys_of_others_are_named_in_the_error(client, connect):
+    await client.apply_set("ops", {"ttl": 60}, prefix="app")
+    with pytest.raises(HeldByOthers) as refused:
+        await client.apply_set("web", {"ttl": 1}, prefix="app")
+    assert refused.value.held == [{"key": "app.ttl", "owner": "ops"}]
 
 
 async def test_a_reader_may_look_at_sets_and_not_write_them(connect):

@@ -7,7 +7,6 @@ import os
 import random
 import signal
 import threading
-from collections.abc import AsyncIterator
 
 import pytest
 
@@ -18,12 +17,10 @@ KEYS = range(20)
 
 
 @pytest.fixture
-async def agent() -> AsyncIterator[Served]:
+async def agent(agent: Served) -> Served:
     """An agent on which every key ``k.N`` has the value N."""
-    async with one_agent() as found:
-        async with AsyncClient(found.url) as client:
-            await client.set("k", {str(number): number for number in KEYS})
-        yield found
+    await agent.put("k", {str(number): number for number in KEYS})
+    return agent
 
 
 def wrong_answers(client: Client, reads: int = 50) -> int:
@@ -107,8 +104,7 @@ def test_an_interrupted_call_leaves_no_answer_behind() -> None:
 
     async def serve(url: list[str], ready: threading.Event, over: threading.Event) -> None:
         async with one_agent() as found:
-            async with AsyncClient(found.url) as client:
-                await client.set("k", {str(number): number for number in KEYS})
+            await found.put("k", {str(number): number for number in KEYS})
             url.append(found.url)
             ready.set()
             await asyncio.to_thread(over.wait)

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from support.agent.served import Served, agree, cut, one_agent, served
+from support.agent.served import Served, agree, cut, one_agent
 
 
 async def apply(agent: Served, owner: str, values: object, query: str = ""):
@@ -120,13 +120,12 @@ async def test_ownership_outlives_a_restart(tmp_path):
         assert (await apply(agent, "web", {"a": 1, "b": 1}))["changed"] == ["app.b"]
 
 
-async def test_an_agent_that_has_not_caught_up_takes_no_sets():
+async def test_an_agent_that_has_not_caught_up_takes_no_sets(agent):
     declared = {"agent-0": "us-east", "elsewhere": "us-west", "further": "us-west"}
-    async with served() as [agent]:
-        await agent.agent.set_peers((), declared)
-        agent.agent.node.catching_up.begin_again()
-        refused = await agent.ask("PUT", "/v1/sets/web", {"a": 1})
-        assert (refused.status, refused.reason) == (503, "behind")
+    await agent.agent.set_peers((), declared)
+    agent.agent.node.catching_up.begin_again()
+    refused = await agent.ask("PUT", "/v1/sets/web", {"a": 1})
+    assert (refused.status, refused.reason) == (503, "behind")
 
 
 @pytest.mark.parametrize("resolution", ["max", "last-write-wins", "manual"])

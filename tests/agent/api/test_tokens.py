@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from urllib.parse import quote
 
@@ -25,6 +26,13 @@ ADMIN = {"Authorization": "Bearer administers"}
 READER = {"Authorization": "Bearer reads-all"}
 HIDDEN = "hidden"
 """In every key and value that the token under test may not see."""
+
+
+@pytest.fixture
+async def agent() -> AsyncIterator[Served]:
+    """One that asks for tokens."""
+    async with one_agent(tokens=FILES) as found:
+        yield found
 
 
 def bearer(token: str) -> dict[str, str]:
@@ -154,158 +162,150 @@ async def test_no_door_changes_what_a_token_may_not_write():
         assert written(agent) == before
 
 
-async def test_a_narrowed_token_is_good_for_its_keys_at_agents_that_were_told_of_nothing():
+async def test_a_narrowed_token_is_good_for_its_keys_at_agents_that_were_told_of_nothing(agent):
     part = ("app.web", "shop")
     reads, writes = (Part(access, part).token(*FILES_PAIR) for access in ("read", "write"))
-    async with one_agent(tokens=FILES) as agent:
-        await put(agent, "app", {"web": {"ttl": 60}, HIDDEN: 1})
-        for token, status in ((reads, 403), (writes, 200)):
-            headers = bearer(token)
-            assert (await agent.ask("GET", "/v1/state/app.web", headers=headers)).status == 200
-            assert (await agent.ask("GET", "/v1/state/app", headers=headers)).status == 403
-            assert (await agent.ask("GET", "/v1/tokens", headers=headers)).status == 403
-            changed = await agent.ask("PUT", "/v1/state/app.web.ttl", 61, headers=headers)
-            assert changed.status == status, changed.body
-            assert (await agent.ask("PUT", "/v1/state/app.x", 1, headers=headers)).status == 403
-        keys, _, code = reads.partition(".")
-        wider = Part("read", ("",)).token(*FILES_PAIR).partition(".")[0]
-        foreign = Part("read", part).token("another", "swarm")
-        unreadable = Part("read", ("a..b",)).token(*FILES_PAIR)
-        for token in (f"{wider}.{code}", f"{keys}.", keys, "~", "~.", foreign, unreadable):
-            answer = await agent.ask("GET", "/v1/token", headers=bearer(token))
-            assert (answer.status, answer.reason) == (401, "unauthorised"), token
+    await put(agent, "app", {"web": {"ttl": 60}, HIDDEN: 1})
+    for token, status in ((reads, 403), (writes, 200)):
+        headers = bearer(token)
+        assert (await agent.ask("GET", "/v1/state/app.web", headers=headers)).status == 200
+        assert (await agent.ask("GET", "/v1/state/app", headers=headers)).status == 403
+        assert (await agent.ask("GET", "/v1/tokens", headers=headers)).status == 403
+        changed = await agent.ask("PUT", "/v1/state/app.web.ttl", 61, headers=headers)
+        assert changed.status == status, changed.body
+        assert (await agent.ask("PUT", "/v1/state/app.x", 1, headers=headers)).status == 403
+    keys, _, code = reads.partition(".")
+    wider = Part("read", ("",)).token(*FILES_PAIR).partition(".")[0]
+    foreign = Part("read", part).token("another", "swarm")
+    unreadable = Part("read", ("a..b",)).token(*FILES_PAIR)
+    for token in (f"{wider}.{code}", f"{keys}.", keys, "~", "~.", foreign, unreadable):
+        answer = await agent.ask("GET", "/v1/token", headers=bearer(token))
+        assert (answer.status, answer.reason) == (401, "unauthorised"), token
 
 
-async def test_a_refusal_says_what_is_missing_and_not_what_there_is():
-    async with one_agent(tokens=FILES) as agent:
-        await put(agent, "app.there", 1)
-        web = await create(agent, "web", read=["app.web"], write=["app.web.b", "app.web.b.c"])
-        details = []
-        for key in ("app.there", "app.gone"):
-            for headers in ({}, {"If-None-Match": '"1", "2"'}, {"If-Match": '"1"'}):
-                for method in ("GET", "PUT"):
-                    answer = await agent.ask(
-                        method,
-                        f"/v1/state/{key}",
-                        None if method == "GET" else 1,
-                        headers=web | headers,
-                    )
-                    assert (answer.status, answer.reason) == (403, "forbidden")
-                    details.append(answer.document["detail"].replace(key, "KEY"))
-        assert len(set(details)) == 2
-        assert "this token may read app.web, app.web.b, but not 'KEY'" in details[0]
-        own = (await agent.ask("GET", "/v1/token", headers=web)).document
-        assert (own["name"], own["read"], own["write"], own["admin"]) == (
-            "web",
-            ["app.web"],
-            ["app.web.b"],
-            False,
-        )
-        for headers, admin in ((ADMIN, True), (READER, False)):
-            own = (await agent.ask("GET", "/v1/token", headers=headers)).document
-            assert (own["name"], own["read"], own["admin"]) == (None, [""], admin)
-
-
-async def test_a_set_from_the_top_takes_rights_to_its_keys_only():
-    async with one_agent(tokens=FILES) as agent:
-        web = await create(agent, "web", write=["app.web"])
-        values = {"app": {"web": {"ttl": 60}}}
-        for query in ("?dry_run", "?wait=converged"):
-            written = await agent.ask("PUT", f"/v1/sets/team{query}", values, headers=web)
-            assert written.document["created"] == ["app.web.ttl"]
-        values["app"]["db"] = 1
-        assert (await agent.ask("PUT", "/v1/sets/team", values, headers=web)).status == 403
-        given_up = await agent.ask("DELETE", "/v1/sets/team", headers=web)
-        assert given_up.document["deleted"] == ["app.web.ttl"]
-
-
-async def test_nobody_can_spoil_a_set_by_writing_in_the_name_of_its_owner():
-    async with one_agent(tokens=FILES) as agent:
-        bill, shop = [await create(agent, name, write=[name]) for name in ("bill", "shop")]
-        for place, headers, status in (
-            ("bill", bill, 200),
-            ("shop", shop, 200),
-            ("bill", shop, 403),
-        ):
-            set_path = f"/v1/sets/team?prefix={place}"
-            written = await agent.ask("PUT", set_path, {"a": 1}, headers=headers)
-            assert written.status == status, written.body
-        written = await agent.ask("PUT", "/v1/sets/team", {"bill": {"b": 1}}, headers=bill)
-        assert (written.document["created"], written.document["deleted"]) == (
-            ["bill.b"],
-            ["bill.a"],
-        )
-        assert agent.agent.read("shop.a").value == 1
-
-
-async def test_the_history_has_the_name_of_the_token():
-    async with one_agent(tokens=FILES) as agent:
-        web = await create(agent, "web", write=["app"])
-        await agent.ask("PUT", "/v1/state/app.a?author=somebody", 1, headers=web)
-        await agent.ask("PUT", "/v1/state/app.a?author=somebody", 2, headers=ADMIN)
-        found = await agent.ask("GET", "/v1/history/app.a", headers=web)
-        assert [each["author"] for each in found.document["versions"]] == ["somebody", "web"]
-
-
-async def test_the_history_tells_administrators_who_did_what():
-    async with one_agent(tokens=FILES) as agent:
-        boss = await create(agent, "boss", admin=True)
-        await create(agent, "web", read=["app"])
-        for method, path, value in (
-            ("PUT", "/v1/schemas/app", {"type": "object"}),
-            ("DELETE", "/v1/schemas/app", None),
-            ("PATCH", "/v1/config", {"fanout": 4}),
-            ("POST", "/v1/tokens/web", {}),
-            ("DELETE", "/v1/tokens/web", None),
-        ):
-            done = await agent.ask(method, path, value, headers=boss)
-            assert done.status == 200, done.body
-        for key, authors in (
-            ("$schema.app", ["boss", "boss"]),
-            ("$swarm.config.fanout", ["boss"]),
-            ("$token.web", ["boss", "boss", ""]),
-        ):
-            found = await agent.ask("GET", f"/v1/history/{key}", headers=boss)
-            assert [each["author"] for each in found.document["versions"]] == authors
-            assert tokens.HASHED.encode() not in found.body
-        assert found.document["versions"][1]["value"]["read"] == ["app"]
-        reader = await agent.ask("GET", "/v1/history/$token.web", headers=READER)
-        assert reader.status == 403
-
-
-async def test_schemas_above_tell_a_writer_nothing_of_other_values():
-    async with one_agent(tokens=FILES) as agent:
-        await put(agent, "app", {"web": {}, "db": HIDDEN})
-        schema = {
-            "maxProperties": 2,
-            "properties": {"web": {"additionalProperties": {"const": HIDDEN}}},
-        }
-        assert (await agent.ask("PUT", "/v1/schemas/app", schema, headers=ADMIN)).status == 200
-        web = await create(agent, "web", write=["app.web", "app.new"])
-        for key in ("app.new", "app.web.x"):
-            refused = await agent.ask("PUT", f"/v1/state/{key}", 1, headers=web)
-            assert refused.reason == "schema-violated"
-            assert HIDDEN.encode() not in refused.body
-
-
-async def test_only_administrators_manage_tokens():
-    async with one_agent(tokens=FILES) as agent:
-        everything = await create(agent, "everything", read=[""], write=[""])
-        boss = await create(agent, "boss", admin=True, lifetime="1h")
-        for headers in (everything, READER):
-            for method, path, value in (
-                ("GET", "", None),
-                ("POST", "", {"name": "x", "admin": True}),
-                ("POST", "/boss", {}),
-                ("DELETE", "/boss", None),
-            ):
-                answer = await agent.ask(method, f"/v1/tokens{path}", value, headers=headers)
+async def test_a_refusal_says_what_is_missing_and_not_what_there_is(agent):
+    await put(agent, "app.there", 1)
+    web = await create(agent, "web", read=["app.web"], write=["app.web.b", "app.web.b.c"])
+    details = []
+    for key in ("app.there", "app.gone"):
+        for headers in ({}, {"If-None-Match": '"1", "2"'}, {"If-Match": '"1"'}):
+            for method in ("GET", "PUT"):
+                answer = await agent.ask(
+                    method,
+                    f"/v1/state/{key}",
+                    None if method == "GET" else 1,
+                    headers=web | headers,
+                )
                 assert (answer.status, answer.reason) == (403, "forbidden")
-        listed = await agent.ask("GET", "/v1/tokens", headers=boss)
-        assert [each["name"] for each in listed.document["tokens"]] == ["boss", "everything"]
-        assert (await agent.ask("DELETE", "/v1/tokens/everything", headers=boss)).status == 200
-        assert await status_of(agent, everything) == 401
-        assert (await agent.ask("PATCH", "/v1/config", {"fanout": 4}, headers=boss)).status == 200
+                details.append(answer.document["detail"].replace(key, "KEY"))
+    assert len(set(details)) == 2
+    assert "this token may read app.web, app.web.b, but not 'KEY'" in details[0]
+    own = (await agent.ask("GET", "/v1/token", headers=web)).document
+    assert (own["name"], own["read"], own["write"], own["admin"]) == (
+        "web",
+        ["app.web"],
+        ["app.web.b"],
+        False,
+    )
+    for headers, admin in ((ADMIN, True), (READER, False)):
+        own = (await agent.ask("GET", "/v1/token", headers=headers)).document
+        assert (own["name"], own["read"], own["admin"]) == (None, [""], admin)
+
+
+async def test_a_set_from_the_top_takes_rights_to_its_keys_only(agent):
+    web = await create(agent, "web", write=["app.web"])
+    values = {"app": {"web": {"ttl": 60}}}
+    for query in ("?dry_run", "?wait=converged"):
+        written = await agent.ask("PUT", f"/v1/sets/team{query}", values, headers=web)
+        assert written.document["created"] == ["app.web.ttl"]
+    values["app"]["db"] = 1
+    assert (await agent.ask("PUT", "/v1/sets/team", values, headers=web)).status == 403
+    given_up = await agent.ask("DELETE", "/v1/sets/team", headers=web)
+    assert given_up.document["deleted"] == ["app.web.ttl"]
+
+
+async def test_nobody_can_spoil_a_set_by_writing_in_the_name_of_its_owner(agent):
+    bill, shop = [await create(agent, name, write=[name]) for name in ("bill", "shop")]
+    for place, headers, status in (
+        ("bill", bill, 200),
+        ("shop", shop, 200),
+        ("bill", shop, 403),
+    ):
+        set_path = f"/v1/sets/team?prefix={place}"
+        written = await agent.ask("PUT", set_path, {"a": 1}, headers=headers)
+        assert written.status == status, written.body
+    written = await agent.ask("PUT", "/v1/sets/team", {"bill": {"b": 1}}, headers=bill)
+    assert (written.document["created"], written.document["deleted"]) == (
+        ["bill.b"],
+        ["bill.a"],
+    )
+    assert agent.agent.read("shop.a").value == 1
+
+
+async def test_the_history_has_the_name_of_the_token(agent):
+    web = await create(agent, "web", write=["app"])
+    await agent.ask("PUT", "/v1/state/app.a?author=somebody", 1, headers=web)
+    await agent.ask("PUT", "/v1/state/app.a?author=somebody", 2, headers=ADMIN)
+    found = await agent.ask("GET", "/v1/history/app.a", headers=web)
+    assert [each["author"] for each in found.document["versions"]] == ["somebody", "web"]
+
+
+async def test_the_history_tells_administrators_who_did_what(agent):
+    boss = await create(agent, "boss", admin=True)
+    await create(agent, "web", read=["app"])
+    for method, path, value in (
+        ("PUT", "/v1/schemas/app", {"type": "object"}),
+        ("DELETE", "/v1/schemas/app", None),
+        ("PATCH", "/v1/config", {"fanout": 4}),
+        ("POST", "/v1/tokens/web", {}),
+        ("DELETE", "/v1/tokens/web", None),
+    ):
+        done = await agent.ask(method, path, value, headers=boss)
+        assert done.status == 200, done.body
+    for key, authors in (
+        ("$schema.app", ["boss", "boss"]),
+        ("$swarm.config.fanout", ["boss"]),
+        ("$token.web", ["boss", "boss", ""]),
+    ):
+        found = await agent.ask("GET", f"/v1/history/{key}", headers=boss)
+        assert [each["author"] for each in found.document["versions"]] == authors
+        assert tokens.HASHED.encode() not in found.body
+    assert found.document["versions"][1]["value"]["read"] == ["app"]
+    reader = await agent.ask("GET", "/v1/history/$token.web", headers=READER)
+    assert reader.status == 403
+
+
+async def test_schemas_above_tell_a_writer_nothing_of_other_values(agent):
+    await put(agent, "app", {"web": {}, "db": HIDDEN})
+    schema = {
+        "maxProperties": 2,
+        "properties": {"web": {"additionalProperties": {"const": HIDDEN}}},
+    }
+    assert (await agent.ask("PUT", "/v1/schemas/app", schema, headers=ADMIN)).status == 200
+    web = await create(agent, "web", write=["app.web", "app.new"])
+    for key in ("app.new", "app.web.x"):
+        refused = await agent.ask("PUT", f"/v1/state/{key}", 1, headers=web)
+        assert refused.reason == "schema-violated"
+        assert HIDDEN.encode() not in refused.body
+
+
+async def test_only_administrators_manage_tokens(agent):
+    everything = await create(agent, "everything", read=[""], write=[""])
+    boss = await create(agent, "boss", admin=True, lifetime="1h")
+    for headers in (everything, READER):
+        for method, path, value in (
+            ("GET", "", None),
+            ("POST", "", {"name": "x", "admin": True}),
+            ("POST", "/boss", {}),
+            ("DELETE", "/boss", None),
+        ):
+            answer = await agent.ask(method, f"/v1/tokens{path}", value, headers=headers)
+            assert (answer.status, answer.reason) == (403, "forbidden")
+    listed = await agent.ask("GET", "/v1/tokens", headers=boss)
+    assert [each["name"] for each in listed.document["tokens"]] == ["boss", "everything"]
+    assert (await agent.ask("DELETE", "/v1/tokens/everything", headers=boss)).status == 200
+    assert await status_of(agent, everything) == 401
+    assert (await agent.ask("PATCH", "/v1/config", {"fanout": 4}, headers=boss)).status == 200
 
 
 @pytest.mark.parametrize(
@@ -323,45 +323,41 @@ async def test_only_administrators_manage_tokens():
         ("taken", {"read": ["a"]}, 409),
     ],
 )
-async def test_tokens_of_no_use_are_refused(name, rights, status):
-    async with one_agent(tokens=FILES) as agent:
-        await create(agent, "taken", read=["a"])
-        answer = await agent.ask("POST", "/v1/tokens", {"name": name, **rights}, headers=ADMIN)
-        assert answer.status == status, answer
+async def test_tokens_of_no_use_are_refused(agent, name, rights, status):
+    await create(agent, "taken", read=["a"])
+    answer = await agent.ask("POST", "/v1/tokens", {"name": name, **rights}, headers=ADMIN)
+    assert answer.status == status, answer
 
 
-async def test_the_number_of_tokens_is_bounded(monkeypatch):
+async def test_the_number_of_tokens_is_bounded(agent, monkeypatch):
     monkeypatch.setattr(tokens, "MAX_TOKENS", 2)
-    async with one_agent(tokens=FILES) as agent:
-        for name in ("a", "b"):
-            await create(agent, name, read=["a"])
-        answer = await agent.ask("POST", "/v1/tokens", {"name": "c", "read": ["a"]}, headers=ADMIN)
-        assert answer.reason == "too-many-tokens"
-        await agent.ask("DELETE", "/v1/tokens/a", headers=ADMIN)
-        await create(agent, "c", read=["a"])
+    for name in ("a", "b"):
+        await create(agent, name, read=["a"])
+    answer = await agent.ask("POST", "/v1/tokens", {"name": "c", "read": ["a"]}, headers=ADMIN)
+    assert answer.reason == "too-many-tokens"
+    await agent.ask("DELETE", "/v1/tokens/a", headers=ADMIN)
+    await create(agent, "c", read=["a"])
 
 
-async def test_a_new_secret_leaves_the_old_one_its_grace(monkeypatch):
-    async with one_agent(tokens=FILES) as agent:
-        old = await create(agent, "web", read=["app"], lifetime="2h")
-        renewed = await agent.ask("POST", "/v1/tokens/web", {"grace": "1h"}, headers=ADMIN)
-        new = bearer(renewed.document["token"])
-        now = tokens_now(monkeypatch)
-        for hours, statuses in ((0, (200, 200)), (1.01, (401, 200)), (2.01, (401, 401))):
-            now(hours)
-            found = [await status_of(agent, each) for each in (old, new)]
-            assert tuple(found) == statuses
-        now(1)
-        await agent.ask("POST", "/v1/tokens/web", {"grace": "0"}, headers=ADMIN)
-        assert await status_of(agent, new) == 401
+async def test_a_new_secret_leaves_the_old_one_its_grace(agent, monkeypatch):
+    old = await create(agent, "web", read=["app"], lifetime="2h")
+    renewed = await agent.ask("POST", "/v1/tokens/web", {"grace": "1h"}, headers=ADMIN)
+    new = bearer(renewed.document["token"])
+    now = tokens_now(monkeypatch)
+    for hours, statuses in ((0, (200, 200)), (1.01, (401, 200)), (2.01, (401, 401))):
+        now(hours)
+        found = [await status_of(agent, each) for each in (old, new)]
+        assert tuple(found) == statuses
+    now(1)
+    await agent.ask("POST", "/v1/tokens/web", {"grace": "0"}, headers=ADMIN)
+    assert await status_of(agent, new) == 401
 
 
-async def test_a_token_that_is_renewed_twice_keeps_the_secret_in_use():
-    async with one_agent(tokens=FILES) as agent:
-        used = await create(agent, "web", read=["app"])
-        for grace, status in (("1h", 200), ("1h", 200), ("0", 401)):
-            await agent.ask("POST", "/v1/tokens/web", {"grace": grace}, headers=ADMIN)
-            assert await status_of(agent, used) == status
+async def test_a_token_that_is_renewed_twice_keeps_the_secret_in_use(agent):
+    used = await create(agent, "web", read=["app"])
+    for grace, status in (("1h", 200), ("1h", 200), ("0", 401)):
+        await agent.ask("POST", "/v1/tokens/web", {"grace": grace}, headers=ADMIN)
+        assert await status_of(agent, used) == status
 
 
 def tokens_now(monkeypatch):
@@ -372,14 +368,13 @@ def tokens_now(monkeypatch):
     )
 
 
-async def test_a_token_expires_by_the_time_of_the_swarm(monkeypatch):
-    async with one_agent(tokens=FILES) as agent:
-        web = await create(agent, "web", read=["app"], lifetime="30m")
-        tokens_now(monkeypatch)(1)
-        assert await status_of(agent, web) == 401
-        # Most others say that this machine's clock is an hour ahead.
-        monkeypatch.setattr(SwarmClock, "corrected", lambda _, wall: wall - 3_600_000)
-        assert await status_of(agent, web) == 200
+async def test_a_token_expires_by_the_time_of_the_swarm(agent, monkeypatch):
+    web = await create(agent, "web", read=["app"], lifetime="30m")
+    tokens_now(monkeypatch)(1)
+    assert await status_of(agent, web) == 401
+    # Most others say that this machine's clock is an hour ahead.
+    monkeypatch.setattr(SwarmClock, "corrected", lambda _, wall: wall - 3_600_000)
+    assert await status_of(agent, web) == 200
 
 
 @pytest.mark.parametrize(
@@ -397,12 +392,11 @@ async def test_a_token_expires_by_the_time_of_the_swarm(monkeypatch):
         "w" * 4000,
     ],
 )
-async def test_unknown_tokens_are_all_refused_alike(token):
-    async with one_agent(tokens=FILES) as agent:
-        await create(agent, "web", read=["app"])
-        answer = await agent.ask("GET", "/v1/token", headers=bearer(token))
-        other = await agent.ask("GET", "/v1/token", headers=bearer("never-heard-of"))
-        assert (answer.status, answer.body) == (401, other.body)
+async def test_unknown_tokens_are_all_refused_alike(agent, token):
+    await create(agent, "web", read=["app"])
+    answer = await agent.ask("GET", "/v1/token", headers=bearer(token))
+    other = await agent.ask("GET", "/v1/token", headers=bearer("never-heard-of"))
+    assert (answer.status, answer.body) == (401, other.body)
 
 
 async def test_a_revoked_token_is_refused_by_every_agent_and_its_streams_end():
@@ -420,38 +414,35 @@ async def test_a_revoked_token_is_refused_by_every_agent_and_its_streams_end():
         assert again.reason == "not-found"
 
 
-async def test_streams_end_once_the_token_of_the_files_is_another():
-    async with one_agent(tokens=FILES) as agent:
+async def test_streams_end_once_the_token_of_the_files_is_another(agent):
+    async def lines():
+        yield b'{"key": "a", "value": 1}\n'
+        await until(lambda: agent.agent.read("a"))
+        agent.server.set_tokens(Tokens(read="another", write="one"))
+        yield b'{"key": "b", "value": 1}\n'
 
-        async def lines():
-            yield b'{"key": "a", "value": 1}\n'
-            await until(lambda: agent.agent.read("a"))
-            agent.server.set_tokens(Tokens(read="another", write="one"))
-            yield b'{"key": "b", "value": 1}\n'
-
-        async with agent.session.get(f"{agent.url}/v1/state?watch", headers=READER) as stream:
-            assert stream.status == 200
-            url = f"{agent.url}/v1/batch"
-            async with agent.session.post(url, data=lines(), headers=ADMIN) as answer:
-                acks = [json.loads(line) async for line in answer.content]
-            assert [ack.get("error", {}).get("status") for ack in acks] == [None, 401]
-            await stream.content.read()  # to its end
-
-
-async def test_a_batch_goes_no_further_than_its_token():
-    async with one_agent(tokens=FILES) as agent:
-        web = await create(agent, "web", write=["app"])
-
-        async def lines():
-            yield b'{"key": "app.a", "value": 1}\n{"key": "b", "value": 1, "if_match": "x"}\n'
-            await until(lambda: agent.agent.read("app.a"))
-            await agent.ask("DELETE", "/v1/tokens/web", headers=ADMIN)
-            yield b'{"key": "app.b", "value": 1}\n'
-
-        async with agent.session.post(f"{agent.url}/v1/batch", data=lines(), headers=web) as answer:
+    async with agent.session.get(f"{agent.url}/v1/state?watch", headers=READER) as stream:
+        assert stream.status == 200
+        url = f"{agent.url}/v1/batch"
+        async with agent.session.post(url, data=lines(), headers=ADMIN) as answer:
             acks = [json.loads(line) async for line in answer.content]
-        assert [ack.get("error", {}).get("status") for ack in acks] == [None, 403, 401]
-        assert agent.agent.read("app.b") is None
+        assert [ack.get("error", {}).get("status") for ack in acks] == [None, 401]
+        await stream.content.read()  # to its end
+
+
+async def test_a_batch_goes_no_further_than_its_token(agent):
+    web = await create(agent, "web", write=["app"])
+
+    async def lines():
+        yield b'{"key": "app.a", "value": 1}\n{"key": "b", "value": 1, "if_match": "x"}\n'
+        await until(lambda: agent.agent.read("app.a"))
+        await agent.ask("DELETE", "/v1/tokens/web", headers=ADMIN)
+        yield b'{"key": "app.b", "value": 1}\n'
+
+    async with agent.session.post(f"{agent.url}/v1/batch", data=lines(), headers=web) as answer:
+        acks = [json.loads(line) async for line in answer.content]
+    assert [ack.get("error", {}).get("status") for ack in acks] == [None, 403, 401]
+    assert agent.agent.read("app.b") is None
 
 
 async def test_each_side_of_a_cut_goes_by_what_it_has():
@@ -471,22 +462,21 @@ async def test_each_side_of_a_cut_goes_by_what_it_has():
 # --- edges ----------------------------------------------------------------------------------------
 
 
-async def test_an_edge_gets_what_its_token_may_read(tmp_path):
-    async with one_agent(tokens=FILES) as agent:
-        await put(agent, "app", {"web": {"ttl": 60}, HIDDEN: HIDDEN})
-        await put(agent, "canary.us-east.app", {"web": {"ttl": 5}, HIDDEN: HIDDEN})
-        web = await create(agent, "web", write=["app.web"])
-        file = tmp_path / "token"
-        file.write_text(web["Authorization"].removeprefix("Bearer "))
-        async with edge_of(agent, token_file=file, prefixes=["app.web"]) as edge:
-            assert edge.value("app") == {"web": {"ttl": 60}}
-            assert edge.value("canary") == {"us-east": {"app": {"web": {"ttl": 5}}}}
-            assert (await edge.ask("PUT", "/v1/state/app.web.ttl", 61)).status == 200
-            assert (await edge.ask("PUT", f"/v1/state/app.{HIDDEN}", 61)).status == 403
-            await edge.has("app.web.ttl", 61)
-            await agent.ask("DELETE", "/v1/tokens/web", headers=ADMIN)
-            await until(lambda: edge.follows is None)
-            assert edge.value("app.web.ttl") == 61
+async def test_an_edge_gets_what_its_token_may_read(agent, tmp_path):
+    await put(agent, "app", {"web": {"ttl": 60}, HIDDEN: HIDDEN})
+    await put(agent, "canary.us-east.app", {"web": {"ttl": 5}, HIDDEN: HIDDEN})
+    web = await create(agent, "web", write=["app.web"])
+    file = tmp_path / "token"
+    file.write_text(web["Authorization"].removeprefix("Bearer "))
+    async with edge_of(agent, token_file=file, prefixes=["app.web"]) as edge:
+        assert edge.value("app") == {"web": {"ttl": 60}}
+        assert edge.value("canary") == {"us-east": {"app": {"web": {"ttl": 5}}}}
+        assert (await edge.ask("PUT", "/v1/state/app.web.ttl", 61)).status == 200
+        assert (await edge.ask("PUT", f"/v1/state/app.{HIDDEN}", 61)).status == 403
+        await edge.has("app.web.ttl", 61)
+        await agent.ask("DELETE", "/v1/tokens/web", headers=ADMIN)
+        await until(lambda: edge.follows is None)
+        assert edge.value("app.web.ttl") == 61
 
 
 async def test_an_edge_lends_its_own_rights_to_nobody_who_has_fewer(tmp_path):
@@ -509,29 +499,27 @@ async def test_an_edge_lends_its_own_rights_to_nobody_who_has_fewer(tmp_path):
 
 
 @pytest.mark.parametrize("prefixes", [None, ["app"], ["app.web", "app.hidden"], ["$token"]])
-async def test_an_edge_that_asks_for_more_is_told_why_it_gets_nothing(tmp_path, prefixes):
-    async with one_agent(tokens=FILES) as agent:
-        web = await create(agent, "web", read=["app.web"])
-        file = tmp_path / "token"
-        file.write_text(web["Authorization"].removeprefix("Bearer "))
-        async with edge_of(agent, token_file=file, prefixes=prefixes, level=False) as edge:
-            await until(lambda: "this token may read app.web" in (edge.edge.upstream.trouble or ""))
+async def test_an_edge_that_asks_for_more_is_told_why_it_gets_nothing(agent, tmp_path, prefixes):
+    web = await create(agent, "web", read=["app.web"])
+    file = tmp_path / "token"
+    file.write_text(web["Authorization"].removeprefix("Bearer "))
+    async with edge_of(agent, token_file=file, prefixes=prefixes, level=False) as edge:
+        await until(lambda: "this token may read app.web" in (edge.edge.upstream.trouble or ""))
 
 
-async def test_edges_hold_no_tokens(tmp_path, monkeypatch):
+async def test_edges_hold_no_tokens(agent, tmp_path, monkeypatch):
     monkeypatch.setattr(hub, "HASH_BEATS", 1)
     file = tmp_path / "token"
     file.write_text("reads-all")
-    async with one_agent(tokens=FILES) as agent:
-        await create(agent, "before", read=["app"])
-        async with edge_of(agent, token_file=file) as edge:
-            await create(agent, "after", read=["app"])
-            await agent.ask("DELETE", "/v1/tokens/before", headers=ADMIN)
-            await put(agent, "app", 1)
-            await edge.has("app", 1)
-            assert edge.value("$token") is None
-            held = edge.edge.replica.state.state_hash
-            assert agent.agent.edges is not None
-            sent = await until(lambda: agent.agent.edges._sign_of_life().state)
-            assert sent == held != agent.agent.node.state.state_hash
-            assert edge.edge.replica.wholes == 1
+    await create(agent, "before", read=["app"])
+    async with edge_of(agent, token_file=file) as edge:
+        await create(agent, "after", read=["app"])
+        await agent.ask("DELETE", "/v1/tokens/before", headers=ADMIN)
+        await put(agent, "app", 1)
+        await edge.has("app", 1)
+        assert edge.value("$token") is None
+        held = edge.edge.replica.state.state_hash
+        assert agent.agent.edges is not None
+        sent = await until(lambda: agent.agent.edges._sign_of_life().state)
+        assert sent == held != agent.agent.node.state.state_hash
+        assert edge.edge.replica.wholes == 1

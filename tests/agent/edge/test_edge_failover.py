@@ -69,13 +69,14 @@ async def test_successor_is_dropped_when_the_agent_speaks_again(monkeypatch: pyt
         assert edge.edge.upstream.failovers == 0
 
 
-async def test_edge_that_was_suspended_keeps_its_agent(monkeypatch: pytest.MonkeyPatch):
+async def test_edge_that_was_suspended_keeps_its_agent(
+    edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
+):
     monkeypatch.setattr(upstream, "LOST_TICKS", 4)
-    async with one_agent() as agent, edge_of(agent) as edge:
-        for _ in range(3):
-            time.sleep(1.0)  # noqa: ASYNC251 - nothing runs meanwhile, as after SIGSTOP
-            await asyncio.sleep(frames.BEAT_SECONDS)
-        assert edge.edge.upstream.failovers == 0, "what the agent said meanwhile was read first"
+    for _ in range(3):
+        time.sleep(1.0)  # noqa: ASYNC251 - nothing runs meanwhile, as after SIGSTOP
+        await asyncio.sleep(frames.BEAT_SECONDS)
+    assert edge.edge.upstream.failovers == 0, "what the agent said meanwhile was read first"
 
 
 async def test_leaving_agent_is_followed_until_another_is_found():
@@ -143,29 +144,30 @@ def hello(**others: object) -> bytes:
     return frames.encode(frames.Hello(**given))
 
 
-async def test_edge_that_stops_reading_is_dropped(monkeypatch: pytest.MonkeyPatch):
+async def test_edge_that_stops_reading_is_dropped(
+    agent: Served, edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
+):
     monkeypatch.setattr(attended, "STALLED_SECONDS", 3.0)
-    async with one_agent() as agent, edge_of(agent) as edge:
-        reader, writer = await agent.connect(limit=1024)
-        writer.transport.get_extra_info("socket").setsockopt(1, 8, 4096)  # SO_RCVBUF
-        writer.write(
-            b"GET /v1/replica?swarm=tests HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade\r\n"
-            b"Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
-            b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
-        )
-        said = hello()
-        writer.write(bytes([0x82, 0x80 | len(said), 0, 0, 0, 0]) + said)
-        await reader.readuntil(b"\r\n\r\n")
-        writer.transport.pause_reading()
-        await until(lambda: len(agent.agent.edges) == 2)
+    reader, writer = await agent.connect(limit=1024)
+    writer.transport.get_extra_info("socket").setsockopt(1, 8, 4096)  # SO_RCVBUF
+    writer.write(
+        b"GET /v1/replica?swarm=tests HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: Upgrade\r\n"
+        b"Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+        b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+    )
+    said = hello()
+    writer.write(bytes([0x82, 0x80 | len(said), 0, 0, 0, 0]) + said)
+    await reader.readuntil(b"\r\n\r\n")
+    writer.transport.pause_reading()
+    await until(lambda: len(agent.agent.edges) == 2)
 
-        for number in range(40):  # more than the buffers of a connection hold
-            await agent.ask("PUT", f"/v1/state/big{number}", "x" * 200_000)
-        await until(lambda: agent.agent.edges.dropped == 1)
+    for number in range(40):  # more than the buffers of a connection hold
+        await agent.ask("PUT", f"/v1/state/big{number}", "x" * 200_000)
+    await until(lambda: agent.agent.edges.dropped == 1)
 
-        await edge.has("big39", "x" * 200_000)
-        assert [each.name for each in agent.agent.edges] == ["edge"]
-        writer.close()
+    await edge.has("big39", "x" * 200_000)
+    assert [each.name for each in agent.agent.edges] == ["edge"]
+    writer.close()
 
 
 async def test_agent_says_why_it_refuses_an_edge():
@@ -184,23 +186,23 @@ async def test_agent_says_why_it_refuses_an_edge():
         assert (leaving.status, leaving.reason) == (503, "no-edges")
 
 
-async def test_invalid_or_silent_edges_are_dropped(monkeypatch: pytest.MonkeyPatch):
-    async with one_agent() as agent, edge_of(agent) as edge:
+async def test_invalid_or_silent_edges_are_dropped(
+    agent: Served, edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
+):
+    async def say(message: bytes) -> None:
+        """Say this, and listen until the agent closes the connection."""
+        url = f"{agent.url}/v1/replica?swarm=tests&version=1"
+        async with asyncio.timeout(180), agent.session.ws_connect(url) as socket:
+            await socket.send_bytes(message)
+            while (await socket.receive()).type is aiohttp.WSMsgType.BINARY:
+                pass
 
-        async def say(message: bytes) -> None:
-            """Say this, and listen until the agent closes the connection."""
-            url = f"{agent.url}/v1/replica?swarm=tests&version=1"
-            async with asyncio.timeout(180), agent.session.ws_connect(url) as socket:
-                await socket.send_bytes(message)
-                while (await socket.receive()).type is aiohttp.WSMsgType.BINARY:
-                    pass
-
-        for said in (b"", b"\xc1", b"\x90", frames.encode(frames.Taken(1)), hello(name="x" * 300)):
-            await say(said)
-        await agent.ask("PUT", "/v1/state/k", 1)
-        await edge.has("k", 1)
-        monkeypatch.setattr(hub, "SILENT_SECONDS", 0.5)
-        await say(hello())
+    for said in (b"", b"\xc1", b"\x90", frames.encode(frames.Taken(1)), hello(name="x" * 300)):
+        await say(said)
+    await agent.ask("PUT", "/v1/state/k", 1)
+    await edge.has("k", 1)
+    monkeypatch.setattr(hub, "SILENT_SECONDS", 0.5)
+    await say(hello())
 
 
 async def test_full_agent_sends_edges_elsewhere(monkeypatch: pytest.MonkeyPatch):

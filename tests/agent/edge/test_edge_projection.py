@@ -19,7 +19,7 @@ from gossipswarm_agent.runtime.config import Seed
 from support.agent.application import application
 from support.agent.edges import edge_of
 from support.agent.projection import projected, shows
-from support.agent.served import one_agent
+from support.agent.served import Served, one_agent
 from support.waiting import until
 
 NOBODY = [Seed("127.0.0.1", 9)]
@@ -82,26 +82,25 @@ async def test_edge_without_agents_writes_saved_state(
 
 
 async def test_old_saved_state_does_not_revert_a_file(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    agent: Served, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ):
     monkeypatch.setattr(edges, "ALONE_SECONDS", 0.0)
     file, data, older = tmp_path / "app.json", tmp_path / "data", tmp_path / "older"
-    async with one_agent() as agent:
-        for ttl in (1, 2):
-            async with edge_of(agent, data_dir=data, **project(file)):
-                await agent.put("app", {"ttl": ttl})
-                await until(lambda ttl=ttl: shows(file, {"ttl": ttl}))
-            if ttl == 1:
-                shutil.copytree(data, older)
-        async with edge_of(upstream=NOBODY, data_dir=older, **project(file)) as served:
-            [follower] = served.edge.projector.followers
-            trouble = await until(lambda: follower.trouble)
-            assert trouble.startswith("what is there is newer")
-            assert shows(file, {"ttl": 2})
-        async with edge_of(agent, data_dir=older, **project(file)) as served:
-            await until(lambda: served.edge.unreadiness is None)
-            assert shows(file, {"ttl": 2})
-            assert [each.writes for each in served.edge.projector.followers] == [0]
+    for ttl in (1, 2):
+        async with edge_of(agent, data_dir=data, **project(file)):
+            await agent.put("app", {"ttl": ttl})
+            await until(lambda ttl=ttl: shows(file, {"ttl": ttl}))
+        if ttl == 1:
+            shutil.copytree(data, older)
+    async with edge_of(upstream=NOBODY, data_dir=older, **project(file)) as served:
+        [follower] = served.edge.projector.followers
+        trouble = await until(lambda: follower.trouble)
+        assert trouble.startswith("what is there is newer")
+        assert shows(file, {"ttl": 2})
+    async with edge_of(agent, data_dir=older, **project(file)) as served:
+        await until(lambda: served.edge.unreadiness is None)
+        assert shows(file, {"ttl": 2})
+        assert [each.writes for each in served.edge.projector.followers] == [0]
 
 
 # --- reports --------------------------------------------------------------------------------------
@@ -153,9 +152,8 @@ async def test_agent_metrics_count_files_of_edges(tmp_path: Path):
     ],
     ids=["cut off", "deep list", "deep object", "surrogate", "wrong type"],
 )
-async def test_malformed_report_of_an_edge_hides_no_others(said: str):
+async def test_malformed_report_of_an_edge_hides_no_others(agent: Served, said: str):
     async with (
-        one_agent() as agent,
         edge_of(agent),
         agent.session.ws_connect(f"{agent.url}/v1/replica?swarm=tests") as socket,
     ):
@@ -180,11 +178,8 @@ async def test_malformed_report_of_an_edge_hides_no_others(said: str):
     ],
     ids=["region", "labels", "label", "prefix"],
 )
-async def test_edges_cannot_make_the_list_long(excess: dict[str, Any]):
-    async with (
-        one_agent() as agent,
-        agent.session.ws_connect(f"{agent.url}/v1/replica?swarm=tests") as socket,
-    ):
+async def test_edges_cannot_make_the_list_long(agent: Served, excess: dict[str, Any]):
+    async with agent.session.ws_connect(f"{agent.url}/v1/replica?swarm=tests") as socket:
         told = {"region": "us-east", "prefixes": None, **excess}
         await socket.send_bytes(frames.encode(frames.Hello(name="raw", seen={}, **told)))
         assert (await socket.receive()).type is WSMsgType.CLOSE

@@ -12,47 +12,45 @@ import pytest
 from gossipswarm_agent.edge import edge as edges
 from gossipswarm_agent.edge import hub, saved, upstream
 from gossipswarm_agent.runtime.times import now_ms
-from support.agent.edges import edge_of
-from support.agent.served import one_agent
+from support.agent.edges import ServedEdge, edge_of
+from support.agent.served import Served, one_agent
 from support.waiting import SECONDS, until
 
 
-async def test_edges_mirror_their_agent():
-    async with one_agent() as agent:
-        await agent.ask("PUT", "/v1/state/app.config", {"ttl": 60, "flags": {"x": True}})
-        async with edge_of(agent) as edge, edge_of(agent, name="two") as two:
-            for path in ("/v1/state/app.config", "/v1/state/app.config.ttl", "/v1/state/?keys"):
-                told, expected = await edge.ask("GET", path), await agent.ask("GET", path)
-                assert {**told.document, "agent": ""} == {**expected.document, "agent": ""}
-                assert told.headers.get("ETag") == expected.headers.get("ETag")
-            missing = await edge.ask("GET", "/v1/state/app.confg")
-            assert missing.reason == "not-found"
-            assert missing.document["suggestions"] == ["app.config"]
+async def test_edges_mirror_their_agent(agent):
+    await agent.ask("PUT", "/v1/state/app.config", {"ttl": 60, "flags": {"x": True}})
+    async with edge_of(agent) as edge, edge_of(agent, name="two") as two:
+        for path in ("/v1/state/app.config", "/v1/state/app.config.ttl", "/v1/state/?keys"):
+            told, expected = await edge.ask("GET", path), await agent.ask("GET", path)
+            assert {**told.document, "agent": ""} == {**expected.document, "agent": ""}
+            assert told.headers.get("ETag") == expected.headers.get("ETag")
+        missing = await edge.ask("GET", "/v1/state/app.confg")
+        assert missing.reason == "not-found"
+        assert missing.document["suggestions"] == ["app.config"]
 
-            for value in (1, None):
-                await agent.ask("DELETE" if value is None else "PUT", "/v1/state/k", value)
-                await edge.has("k", value)
-                await two.has("k", value)
-            states = agent.agent.node.state, edge.edge.replica.state
-            await until(lambda: [state.tombstone_count for state in states] == [0, 0])
+        for value in (1, None):
+            await agent.ask("DELETE" if value is None else "PUT", "/v1/state/k", value)
+            await edge.has("k", value)
+            await two.has("k", value)
+        states = agent.agent.node.state, edge.edge.replica.state
+        await until(lambda: [state.tombstone_count for state in states] == [0, 0])
 
 
-async def test_watch_at_an_edge_resumes():
-    async with one_agent() as agent, edge_of(agent) as edge:
-        watcher = edge.edge.watchers.watch("app", None)
-        await agent.ask("PUT", "/v1/state/app.x", 1)
-        change = await asyncio.wait_for(anext(watcher), 180)
-        await watcher.aclose()
-        assert (change.key, change.value) == ("app.x", 1)
-        await agent.ask("PUT", "/v1/state/app.y", 2)
-        await edge.has("app.y", 2)
-        path = f"{edge.url}/v1/state/app?watch&since={change.id}"
-        async with edge.session.get(path) as response, asyncio.timeout(180):
-            lines = [await response.content.readline()]
-            while not lines[-1].startswith(b"data:"):
-                lines.append(await response.content.readline())
-        assert b'"key":"app.y"' in lines[-1]
-        assert b"event: reset\n" not in lines
+async def test_watch_at_an_edge_resumes(agent, edge):
+    watcher = edge.edge.watchers.watch("app", None)
+    await agent.ask("PUT", "/v1/state/app.x", 1)
+    change = await asyncio.wait_for(anext(watcher), 180)
+    await watcher.aclose()
+    assert (change.key, change.value) == ("app.x", 1)
+    await agent.ask("PUT", "/v1/state/app.y", 2)
+    await edge.has("app.y", 2)
+    path = f"{edge.url}/v1/state/app?watch&since={change.id}"
+    async with edge.session.get(path) as response, asyncio.timeout(180):
+        lines = [await response.content.readline()]
+        while not lines[-1].startswith(b"data:"):
+            lines.append(await response.content.readline())
+    assert b'"key":"app.y"' in lines[-1]
+    assert b"event: reset\n" not in lines
 
 
 async def test_edge_and_agent_describe_each_other():
@@ -84,21 +82,20 @@ async def test_edge_and_agent_describe_each_other():
         assert shown["conflict_resolution"] == "max"
 
 
-async def test_edge_without_agents_serves_reads_and_refuses_writes():
-    async with one_agent() as agent:
-        await agent.ask("PUT", "/v1/state/k", 1)
-        async with edge_of(agent) as edge:
-            await agent.server.close()
-            await until(lambda: edge.follows is None)
-            reading = (await edge.ask("GET", "/v1/state/k")).document
-            assert (reading["value"], reading["degraded"]) == (1, True)
-            assert (await edge.ask("GET", "/readyz")).status == 200
-            refused = await edge.ask("PUT", "/v1/state/k", 2)
-            assert (refused.status, refused.reason) == (503, "no-agent")
-            assert int(refused.headers["Retry-After"]) >= 1
-            upstream = (await edge.ask("GET", "/v1/agent")).document["upstream"]
-            assert upstream["connected"] is False
-            assert upstream["trouble"]
+async def test_edge_without_agents_serves_reads_and_refuses_writes(agent):
+    await agent.ask("PUT", "/v1/state/k", 1)
+    async with edge_of(agent) as edge:
+        await agent.server.close()
+        await until(lambda: edge.follows is None)
+        reading = (await edge.ask("GET", "/v1/state/k")).document
+        assert (reading["value"], reading["degraded"]) == (1, True)
+        assert (await edge.ask("GET", "/readyz")).status == 200
+        refused = await edge.ask("PUT", "/v1/state/k", 2)
+        assert (refused.status, refused.reason) == (503, "no-agent")
+        assert int(refused.headers["Retry-After"]) >= 1
+        upstream = (await edge.ask("GET", "/v1/agent")).document["upstream"]
+        assert upstream["connected"] is False
+        assert upstream["trouble"]
 
 
 async def test_edge_that_has_never_met_an_agent_is_not_ready():
@@ -157,83 +154,84 @@ async def test_an_edge_that_stops_while_it_saves_saves_once_more_afterwards(
     assert most == [1, 1]
 
 
-async def test_restarted_edge_fetches_only_what_is_missing(tmp_path: Path):
-    async with one_agent() as agent:
-        for number in range(20):
-            await agent.ask("PUT", f"/v1/state/k{number}", number)
-        async with edge_of(agent, data_dir=tmp_path):
-            pass
-        await agent.ask("PUT", "/v1/state/late", 1)
-        async with edge_of(agent, data_dir=tmp_path) as edge:
-            await edge.has("late", 1)
-            assert edge.edge.replica.rows == 1
-            assert edge.edge.replica.wholes == 0
+async def test_restarted_edge_fetches_only_what_is_missing(agent: Served, tmp_path: Path):
+    for number in range(20):
+        await agent.ask("PUT", f"/v1/state/k{number}", number)
+    async with edge_of(agent, data_dir=tmp_path):
+        pass
+    await agent.ask("PUT", "/v1/state/late", 1)
+    async with edge_of(agent, data_dir=tmp_path) as edge:
+        await edge.has("late", 1)
+        assert edge.edge.replica.rows == 1
+        assert edge.edge.replica.wholes == 0
 
 
-async def test_edge_with_prefixes_answers_for_no_other_keys():
-    async with one_agent() as agent:
-        await agent.ask("PUT", "/v1/state/app.config.x", 1)
-        await agent.ask("PUT", "/v1/state/other", 1)
-        async with edge_of(agent, prefixes=["app.config"]) as edge:
-            assert await edge.get("app.config") == {"x": 1}
-            for key in ("other", "app", "app.configuration"):
-                assert (await edge.ask("GET", f"/v1/state/{key}")).reason == "not-held"
-            await agent.ask("PUT", "/v1/state/canary.us-east.app.config.x", 2)
-            await edge.has("canary.us-east.app.config.x", 2)
-            assert edge.edge.state.keys("", 10, "") == [
-                "app.config.x",
-                "canary.us-east.app.config.x",
-            ]
+async def test_edge_with_prefixes_answers_for_no_other_keys(agent):
+    await agent.ask("PUT", "/v1/state/app.config.x", 1)
+    await agent.ask("PUT", "/v1/state/other", 1)
+    async with edge_of(agent, prefixes=["app.config"]) as edge:
+        assert await edge.get("app.config") == {"x": 1}
+        for key in ("other", "app", "app.configuration"):
+            assert (await edge.ask("GET", f"/v1/state/{key}")).reason == "not-held"
+        await agent.ask("PUT", "/v1/state/canary.us-east.app.config.x", 2)
+        await edge.has("canary.us-east.app.config.x", 2)
+        assert edge.edge.state.keys("", 10, "") == [
+            "app.config.x",
+            "canary.us-east.app.config.x",
+        ]
 
 
 # --- bugs -----------------------------------------------------------------------------------------
 
 
-async def test_age_of_an_edge_is_right_whatever_the_clock_does(monkeypatch: pytest.MonkeyPatch):
-    async with one_agent() as agent, edge_of(agent) as edge:
-        monkeypatch.setattr(upstream, "now_ms", lambda: now_ms() + 3_600_000)
-        age = edge.edge.upstream.silence_seconds()
-        assert age is not None
-        assert age < 3600
+async def test_age_of_an_edge_is_right_whatever_the_clock_does(
+    edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
+):
+    monkeypatch.setattr(upstream, "now_ms", lambda: now_ms() + 3_600_000)
+    age = edge.edge.upstream.silence_seconds()
+    assert age is not None
+    assert age < 3600
 
 
-async def test_rows_lost_at_an_edge_are_noticed_and_fetched(monkeypatch: pytest.MonkeyPatch):
+async def test_rows_lost_at_an_edge_are_noticed_and_fetched(
+    agent: Served, monkeypatch: pytest.MonkeyPatch
+):
     monkeypatch.setattr(hub, "HASH_BEATS", 1)
-    async with one_agent() as agent:
-        await agent.ask("PUT", "/v1/state/k", 1)
-        async with edge_of(agent) as edge:
-            state = edge.edge.replica.state
-            state._store.remove("k", [row.dot for row in state._store.rows("k")])
-            assert edge.value("k") is None
-            await edge.has("k", 1)
-            assert edge.edge.replica.wholes == 2
+    await agent.ask("PUT", "/v1/state/k", 1)
+    async with edge_of(agent) as edge:
+        state = edge.edge.replica.state
+        state._store.remove("k", [row.dot for row in state._store.rows("k")])
+        assert edge.value("k") is None
+        await edge.has("k", 1)
+        assert edge.edge.replica.wholes == 2
 
 
 @pytest.mark.parametrize("broken", ["take", "publish", "_watch"])
-async def test_edge_recovers_from_an_exception(broken: str, monkeypatch: pytest.MonkeyPatch):
+async def test_edge_recovers_from_an_exception(
+    agent: Served, edge: ServedEdge, broken: str, monkeypatch: pytest.MonkeyPatch
+):
     """In applying a frame, in telling watchers of it, and in looking after the connection."""
     monkeypatch.setattr(upstream, "UNSOUND_SECONDS", 0.05)
-    async with one_agent() as agent, edge_of(agent) as edge:
-        place = {
-            "take": edge.edge.replica,
-            "publish": edge.edge.watchers,
-            "_watch": edge.edge.upstream,
-        }
-        sound = getattr(place[broken], broken)
-        met = []
+    place = {
+        "take": edge.edge.replica,
+        "publish": edge.edge.watchers,
+        "_watch": edge.edge.upstream,
+    }
+    sound = getattr(place[broken], broken)
+    met = []
 
-        def fails_once(*given: Any) -> Any:
-            if not met:
-                met.append(given)
-                raise RuntimeError("for a test")
-            return sound(*given)
+    def fails_once(*given: Any) -> Any:
+        if not met:
+            met.append(given)
+            raise RuntimeError("for a test")
+        return sound(*given)
 
-        monkeypatch.setattr(place[broken], broken, fails_once)
-        if broken == "_watch":
-            edge.edge.upstream._finder.close(edge.edge.upstream.current.socket)
-        await agent.ask("PUT", "/v1/state/k", 1)
-        await until(lambda: met)
-        await agent.ask("PUT", "/v1/state/k", 2)
-        await edge.has("k", 2)
-        if broken != "_watch":
-            await until(lambda: edge.edge.replica.wholes == 2)
+    monkeypatch.setattr(place[broken], broken, fails_once)
+    if broken == "_watch":
+        edge.edge.upstream._finder.close(edge.edge.upstream.current.socket)
+    await agent.ask("PUT", "/v1/state/k", 1)
+    await until(lambda: met)
+    await agent.ask("PUT", "/v1/state/k", 2)
+    await edge.has("k", 2)
+    if broken != "_watch":
+        await until(lambda: edge.edge.replica.wholes == 2)

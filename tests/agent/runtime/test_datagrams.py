@@ -36,66 +36,60 @@ async def test_relayed_frames_keep_their_seal() -> None:
         assert last.inbound[0].frame.sealed == inbound.frame.sealed == sent.sealed
 
 
-async def test_duplicates_are_dropped_per_tree() -> None:
-    async with peers(2) as (one, other):
-        frame = one.send(other, b"\x91x", tree=1)
-        sealed = frame.sealed
-        assert sealed is not None
-        throw(other, b"\x01\x01" + sealed, b"\x02\x02" + sealed, b"\x02\x02" + sealed)
-        await until(lambda: other.transport.counters.datagrams_in == 4)
-        assert [inbound.tree for inbound in other.inbound] == [1, 2]
-        assert other.dropped == {"duplicate": 2}
+async def test_duplicates_are_dropped_per_tree(one: Peer, other: Peer) -> None:
+    frame = one.send(other, b"\x91x", tree=1)
+    sealed = frame.sealed
+    assert sealed is not None
+    throw(other, b"\x01\x01" + sealed, b"\x02\x02" + sealed, b"\x02\x02" + sealed)
+    await until(lambda: other.transport.counters.datagrams_in == 4)
+    assert [inbound.tree for inbound in other.inbound] == [1, 2]
+    assert other.dropped == {"duplicate": 2}
 
 
-async def test_random_datagrams_are_dropped() -> None:
-    async with peers(1) as (one,):
-        sealed = one.keyring.seal(b"\x91x")
+async def test_random_datagrams_are_dropped(one: Peer) -> None:
+    sealed = one.keyring.seal(b"\x91x")
 
-        @settings(max_examples=200, suppress_health_check=list(HealthCheck))
-        @given(
-            st.one_of(
-                st.binary(max_size=200),
-                # Near misses: a true frame with a piece replaced.
-                st.builds(
-                    lambda at, piece: (
-                        (b"\x01\x00" + sealed)[:at] + piece + sealed[at + len(piece) :]
-                    ),
-                    st.integers(2, len(sealed)),
-                    st.binary(min_size=1, max_size=8),
-                ),
-            )
+    @settings(max_examples=200, suppress_health_check=list(HealthCheck))
+    @given(
+        st.one_of(
+            st.binary(max_size=200),
+            # Near misses: a true frame with a piece replaced.
+            st.builds(
+                lambda at, piece: (b"\x01\x00" + sealed)[:at] + piece + sealed[at + len(piece) :],
+                st.integers(2, len(sealed)),
+                st.binary(min_size=1, max_size=8),
+            ),
         )
-        def bombard(datagram: bytes) -> None:
-            if datagram[2:] != sealed:
-                throw(one, datagram)
+    )
+    def bombard(datagram: bytes) -> None:
+        if datagram[2:] != sealed:
+            throw(one, datagram)
 
-        bombard()
-        counters = one.transport.counters
-        one.transport.datagrams.drain()
-        await until(lambda: counters.datagrams_in == sum(counters.dropped.values()))
-        assert one.inbound == []
-        assert counters.datagrams_in > 100
-
-
-async def test_waiting_datagrams_are_delivered_together() -> None:
-    async with peers(2) as (one, other):
-        for number in range(300):
-            one.send(other, b"\x91%d" % number)
-        assert other.transport.datagrams.drain(), "one call takes 256 at most"
-        assert len(other.inbound) == 256
-        assert not other.transport.datagrams.drain()
-        assert other.bodies == [b"\x91%d" % number for number in range(300)]
+    bombard()
+    counters = one.transport.counters
+    one.transport.datagrams.drain()
+    await until(lambda: counters.datagrams_in == sum(counters.dropped.values()))
+    assert one.inbound == []
+    assert counters.datagrams_in > 100
 
 
-async def test_closed_ports_do_not_disturb_others() -> None:
-    async with peers(2) as (one, other):
-        gone = bind_gossip(HOST)
-        gone.close()
-        for _ in range(5):
-            one.send((HOST, gone.port), b"\x91x")
-            one.send(other, b"\x91y")
-        await until(lambda: other.inbound)
-        assert set(other.bodies) == {b"\x91y"}
+async def test_waiting_datagrams_are_delivered_together(one: Peer, other: Peer) -> None:
+    for number in range(300):
+        one.send(other, b"\x91%d" % number)
+    assert other.transport.datagrams.drain(), "one call takes 256 at most"
+    assert len(other.inbound) == 256
+    assert not other.transport.datagrams.drain()
+    assert other.bodies == [b"\x91%d" % number for number in range(300)]
+
+
+async def test_closed_ports_do_not_disturb_others(one: Peer, other: Peer) -> None:
+    gone = bind_gossip(HOST)
+    gone.close()
+    for _ in range(5):
+        one.send((HOST, gone.port), b"\x91x")
+        one.send(other, b"\x91y")
+    await until(lambda: other.inbound)
+    assert set(other.bodies) == {b"\x91y"}
 
 
 async def test_source_port_rotates() -> None:

@@ -11,7 +11,7 @@ from gossipswarm_agent.core.wire.frames import Frame, Inbound
 from gossipswarm_agent.core.wire.messages import Digest, Join, MemberRecord, encode
 from gossipswarm_agent.runtime.drops import CONFIGURED, DropList, InboundFilter
 from support.agent.agents import config_of, drop_regions, meet, put, running, seed_of, swarm
-from support.agent.loopback import peers
+from support.agent.loopback import Peer
 from support.waiting import until
 
 REGIONS = {"here-1": "here", "there-1": "there", "third-1": "third"}
@@ -40,44 +40,41 @@ def test_the_filter_accepts_frames_relayed_by_a_third_region() -> None:
     assert inbound.refuses(digest("third-1", hop=2, source=8)), "the relay is cut off"
 
 
-async def test_nothing_is_sent_to_a_dropped_region() -> None:
-    async with peers(2) as (one, other):
-        one.transport.region_of_address = {other.address: "there"}.get
-        large = b"\x91" + os.urandom(5000)
-        one.send(other, large)
-        await until(lambda: len(other.inbound) == 1)
-        one.transport.set_drops(DropList(outbound=frozenset({"there"})))
-        await until(lambda: other.transport.streams_open == 0)
-        one.send(other, b"\x91small")
-        one.send(other, large)
-        assert one.dropped == {"region": 2}
-        one.transport.set_drops(DropList())
-        one.send(other, b"\x91after")
-        await until(lambda: len(other.inbound) == 2)
-        assert other.bodies[1] == b"\x91after"
+async def test_nothing_is_sent_to_a_dropped_region(one: Peer, other: Peer) -> None:
+    one.transport.region_of_address = {other.address: "there"}.get
+    large = b"\x91" + os.urandom(5000)
+    one.send(other, large)
+    await until(lambda: len(other.inbound) == 1)
+    one.transport.set_drops(DropList(outbound=frozenset({"there"})))
+    await until(lambda: other.transport.streams_open == 0)
+    one.send(other, b"\x91small")
+    one.send(other, large)
+    assert one.dropped == {"region": 2}
+    one.transport.set_drops(DropList())
+    one.send(other, b"\x91after")
+    await until(lambda: len(other.inbound) == 2)
+    assert other.bodies[1] == b"\x91after"
 
 
-async def test_streams_from_a_dropped_region_are_closed() -> None:
-    async with peers(2) as (one, other):
-        other.transport.region_of_address = {one.address: "there"}.get
-        large = b"\x91" + os.urandom(5000)
-        one.send(other, large)
-        await until(lambda: len(other.inbound) == 1)
-        other.transport.set_drops(DropList(inbound=frozenset({"there"})))
-        await until(lambda: one.transport.streams_open == 0)
-        one.send(other, large)
-        await until(lambda: other.dropped.get("region"))
-        assert len(other.inbound) == 1
+async def test_streams_from_a_dropped_region_are_closed(one: Peer, other: Peer) -> None:
+    other.transport.region_of_address = {one.address: "there"}.get
+    large = b"\x91" + os.urandom(5000)
+    one.send(other, large)
+    await until(lambda: len(other.inbound) == 1)
+    other.transport.set_drops(DropList(inbound=frozenset({"there"})))
+    await until(lambda: one.transport.streams_open == 0)
+    one.send(other, large)
+    await until(lambda: other.dropped.get("region"))
+    assert len(other.inbound) == 1
 
 
-async def test_drop_lists_expire() -> None:
-    async with peers(1) as (one,):
-        now = time.time_ns() // 1_000_000
-        one.transport.set_drops(DropList(frozenset({"x"}), frozenset({"x"}), now + 50))
-        assert one.transport.drops.inbound == {"x"}
-        await until(lambda: one.transport.drops == DropList())
-        one.transport.set_drops(DropList(frozenset({"x"}), frozenset({"x"}), now - 1))
-        assert one.transport.drops == DropList()
+async def test_drop_lists_expire(one: Peer) -> None:
+    now = time.time_ns() // 1_000_000
+    one.transport.set_drops(DropList(frozenset({"x"}), frozenset({"x"}), now + 50))
+    assert one.transport.drops.inbound == {"x"}
+    await until(lambda: one.transport.drops == DropList())
+    one.transport.set_drops(DropList(frozenset({"x"}), frozenset({"x"}), now - 1))
+    assert one.transport.drops == DropList()
 
 
 async def test_a_third_region_relays_between_two_that_are_cut() -> None:

@@ -51,16 +51,15 @@ async def is_refused(by: Peer, first: Callable[[bytes], bytes], reason: str) -> 
     assert by.dropped == {reason: 1}
 
 
-async def test_large_frames_arrive_whole_and_in_order() -> None:
-    async with peers(2) as (one, other):
-        bodies = [large(3 << 20), *(large(5000 + number) for number in range(50))]
-        for body in bodies:
-            one.send(other, body, hop=2, tree=3)
-        await until(lambda: len(other.inbound) == len(bodies))
-        assert other.bodies == bodies
-        inbound = other.inbound[0]
-        assert (inbound.hop, inbound.tree, inbound.source) == (2, 3, one.address)
-        assert other.transport.streams_open == 1
+async def test_large_frames_arrive_whole_and_in_order(one: Peer, other: Peer) -> None:
+    bodies = [large(3 << 20), *(large(5000 + number) for number in range(50))]
+    for body in bodies:
+        one.send(other, body, hop=2, tree=3)
+    await until(lambda: len(other.inbound) == len(bodies))
+    assert other.bodies == bodies
+    inbound = other.inbound[0]
+    assert (inbound.hop, inbound.tree, inbound.source) == (2, 3, one.address)
+    assert other.transport.streams_open == 1
 
 
 async def test_large_frames_of_many_agents_leave_room_for_small_ones(monkeypatch) -> None:
@@ -88,81 +87,74 @@ async def test_large_frames_of_many_agents_leave_room_for_small_ones(monkeypatch
         assert len(set(rounds)) == len(others), rounds
 
 
-async def test_frames_are_compressed_on_request() -> None:
-    async with peers(2) as (one, other):
-        one.transport.compresses = True
-        body = b"\x91" + b"configuration " * 10_000
-        one.send(other, body)
-        await until(lambda: other.inbound)
-        assert other.bodies == [body]
-        assert one.transport.counters.bytes_out < 1400
+async def test_frames_are_compressed_on_request(one: Peer, other: Peer) -> None:
+    one.transport.compresses = True
+    body = b"\x91" + b"configuration " * 10_000
+    one.send(other, body)
+    await until(lambda: other.inbound)
+    assert other.bodies == [body]
+    assert one.transport.counters.bytes_out < 1400
 
 
-async def test_invalid_compressed_frames_are_dropped() -> None:
+async def test_invalid_compressed_frames_are_dropped(one: Peer, other: Peer) -> None:
     magic = bytes.fromhex("28b52ffd")
-    async with peers(2) as (one, other):
-        claims_a_petabyte = magic + b"\xe0" + (1 << 50).to_bytes(8, "little") + bytes(16)
-        one.send(other, claims_a_petabyte)
-        one.send(other, magic + b"\xff" * 20)
-        await until(lambda: other.dropped.get("compression") == 2)
-        assert other.inbound == []
+    claims_a_petabyte = magic + b"\xe0" + (1 << 50).to_bytes(8, "little") + bytes(16)
+    one.send(other, claims_a_petabyte)
+    one.send(other, magic + b"\xff" * 20)
+    await until(lambda: other.dropped.get("compression") == 2)
+    assert other.inbound == []
 
 
-async def test_frames_wait_for_a_peer_that_starts_later() -> None:
-    async with peers(1) as (one,):
-        port, body = free_port(), large()
-        one.send((HOST, port), body)
-        with closing(socket.create_server((HOST, port))) as listening:
-            listening.setblocking(False)
-            loop = asyncio.get_running_loop()
-            async with asyncio.timeout(SECONDS):
-                connection, _ = await loop.sock_accept(listening)
-                with closing(connection):
-                    await loop.sock_sendall(connection, bytes(streams.CHALLENGE_BYTES))
-                    received = 0
-                    while received < len(body):
-                        received += len(await loop.sock_recv(connection, 1 << 16))
+async def test_frames_wait_for_a_peer_that_starts_later(one: Peer) -> None:
+    port, body = free_port(), large()
+    one.send((HOST, port), body)
+    with closing(socket.create_server((HOST, port))) as listening:
+        listening.setblocking(False)
+        loop = asyncio.get_running_loop()
+        async with asyncio.timeout(SECONDS):
+            connection, _ = await loop.sock_accept(listening)
+            with closing(connection):
+                await loop.sock_sendall(connection, bytes(streams.CHALLENGE_BYTES))
+                received = 0
+                while received < len(body):
+                    received += len(await loop.sock_recv(connection, 1 << 16))
 
 
-async def test_unreachable_peers_are_given_up(monkeypatch) -> None:
+async def test_unreachable_peers_are_given_up(one: Peer, monkeypatch) -> None:
     monkeypatch.setattr(streams, "GIVE_UP_SECONDS", 0.1)
-    async with peers(1) as (one,):
-        gone = bind_gossip(HOST)
-        gone.close()
-        one.send((HOST, gone.port), large())
-        await until(lambda: one.dropped == {"unreachable": 1})
-        assert one.transport.streams_open == 0
+    gone = bind_gossip(HOST)
+    gone.close()
+    one.send((HOST, gone.port), large())
+    await until(lambda: one.dropped == {"unreachable": 1})
+    assert one.transport.streams_open == 0
 
 
-async def test_full_queues_drop_frames(monkeypatch) -> None:
+async def test_full_queues_drop_frames(one: Peer, other: Peer, monkeypatch) -> None:
     monkeypatch.setattr(streams, "QUEUE_BYTES", 250_000)
-    async with peers(2) as (one, other):
-        for _ in range(5):
-            one.send(other, large())
-        assert one.dropped == {"stream_queue": 3}
-        await until(lambda: len(other.inbound) == 2)
-
-
-async def test_reset_closes_streams_both_ways() -> None:
-    async with peers(2) as (one, other):
+    for _ in range(5):
         one.send(other, large())
-        other.send(one, large())
-        await until(lambda: one.inbound and other.inbound)
-        before = one.source_port
-        assert one.transport.reset_peers() == 2
-        assert one.source_port != before
-        await until(lambda: other.transport.streams_open == 0)
-        one.send(other, large())
-        await until(lambda: len(other.inbound) == 2)
+    assert one.dropped == {"stream_queue": 3}
+    await until(lambda: len(other.inbound) == 2)
 
 
-async def test_idle_streams_are_closed(monkeypatch) -> None:
-    async with peers(2) as (one, other):
-        one.send(other, large())
-        await until(lambda: other.inbound)
-        monkeypatch.setattr(streams, "IDLE_SECONDS", 0.05)
-        one.send(other, large(5000))
-        await until(lambda: one.transport.streams_open == other.transport.streams_open == 0)
+async def test_reset_closes_streams_both_ways(one: Peer, other: Peer) -> None:
+    one.send(other, large())
+    other.send(one, large())
+    await until(lambda: one.inbound and other.inbound)
+    before = one.source_port
+    assert one.transport.reset_peers() == 2
+    assert one.source_port != before
+    await until(lambda: other.transport.streams_open == 0)
+    one.send(other, large())
+    await until(lambda: len(other.inbound) == 2)
+
+
+async def test_idle_streams_are_closed(one: Peer, other: Peer, monkeypatch) -> None:
+    one.send(other, large())
+    await until(lambda: other.inbound)
+    monkeypatch.setattr(streams, "IDLE_SECONDS", 0.05)
+    one.send(other, large(5000))
+    await until(lambda: one.transport.streams_open == other.transport.streams_open == 0)
 
 
 @pytest.mark.parametrize(
@@ -178,86 +170,83 @@ async def test_idle_streams_are_closed(monkeypatch) -> None:
     ],
     ids=["key", "swarm", "no address", "no frame", "empty", "large hello", "large frame"],
 )
-async def test_invalid_streams_are_closed(first: Callable[[bytes], bytes], reason: str) -> None:
-    async with peers(1) as (one,):
-        await is_refused(one, first, reason)
+async def test_invalid_streams_are_closed(
+    one: Peer, first: Callable[[bytes], bytes], reason: str
+) -> None:
+    await is_refused(one, first, reason)
 
 
-async def test_silent_connections_are_closed(monkeypatch) -> None:
+async def test_silent_connections_are_closed(one: Peer, monkeypatch) -> None:
     monkeypatch.setattr(stream_server, "HELLO_SECONDS", 0.05)
-    async with peers(1) as (one,):
-        await is_refused(one, lambda _: b"", "hello_timeout")
+    await is_refused(one, lambda _: b"", "hello_timeout")
 
 
-async def test_a_recorded_hello_opens_no_other_connection() -> None:
-    async with peers(2) as (one, other):
-        recorded: list[bytes] = []
+async def test_a_recorded_hello_opens_no_other_connection(one: Peer, other: Peer) -> None:
+    recorded: list[bytes] = []
 
-        def record_hello(challenge: bytes) -> bytes:
-            recorded.append(hello(challenge))
-            return recorded[0]
+    def record_hello(challenge: bytes) -> bytes:
+        recorded.append(hello(challenge))
+        return recorded[0]
 
-        _, writer = await connect(one, record_hello)
-        await until(lambda: one.transport.streams_open == 1)
-        for receiver in (one, other):
-            # The tree in its second byte is outside the seal.
-            for count, tree in enumerate((0, 1, 255), 1):
-                replay = recorded[0][:5] + bytes([tree]) + recorded[0][6:]
-                reader, stranger = await connect(receiver, lambda _, replay=replay: replay)
-                with suppress(ConnectionError):
-                    assert await reader.read() == b""
-                stranger.close()
-                assert receiver.dropped == {"duplicate": count}
-        writer.close()
-
-
-async def test_connections_are_limited(monkeypatch) -> None:
-    monkeypatch.setattr(stream_server, "INBOUND_LIMIT", 2)
-    async with peers(1) as (one,):
-        writers = [(await connect(one))[1] for _ in range(2)]
-        await until(lambda: one.transport.streams_open == 2)
-        await is_refused(one, hello, "connections")
-        for writer in writers:
-            writer.close()
-
-
-async def test_silent_strangers_keep_no_peer_out(monkeypatch) -> None:
-    monkeypatch.setattr(stream_server, "STRANGERS_LIMIT", 2)
-    async with peers(2) as (one, other):
-        strangers = [(await connect(one, lambda _: b""))[1] for _ in range(5)]
-        other.send(one, large())
-        await until(lambda: one.inbound)
-        assert one.dropped["connections"] >= 3
-        for stranger in strangers:
+    _, writer = await connect(one, record_hello)
+    await until(lambda: one.transport.streams_open == 1)
+    for receiver in (one, other):
+        # The tree in its second byte is outside the seal.
+        for count, tree in enumerate((0, 1, 255), 1):
+            replay = recorded[0][:5] + bytes([tree]) + recorded[0][6:]
+            reader, stranger = await connect(receiver, lambda _, replay=replay: replay)
+            with suppress(ConnectionError):
+                assert await reader.read() == b""
             stranger.close()
+            assert receiver.dropped == {"duplicate": count}
+    writer.close()
 
 
-async def test_incomplete_frames_are_limited_over_all_connections(monkeypatch) -> None:
-    monkeypatch.setattr(stream_server, "BUFFERED_BYTES", 1 << 20)
-    async with peers(2) as (one, other):
-        junk = (60 << 20).to_bytes(4, "big") + bytes(300_000)
-        writers = [(await connect(one, lambda c: hello(c) + junk))[1] for _ in range(8)]
-        await until(lambda: one.dropped.get("stream_buffer") == 5)
-        other.send(one, large())
-        await until(lambda: one.inbound)
-        for writer in writers:
-            writer.close()
-
-
-async def test_one_invalid_frame_does_not_end_a_stream() -> None:
-    async with peers(1) as (one,):
-        good = KEYRING.seal(b"\x91" + b"z" * 300)
-        bad = good[:-1] + bytes([good[-1] ^ 1])
-        reader, writer = await asyncio.open_connection(*one.address)
-        first = hello(await reader.readexactly(streams.CHALLENGE_BYTES))
-        data = first + record(b"\x01\x00" + bad) + record(b"\x01\x00" + good)
-        for position in range(0, len(data), 7):  # and small pieces are put together
-            writer.write(data[position : position + 7])
-            await asyncio.sleep(0)
-        await until(lambda: one.inbound)
+async def test_connections_are_limited(one: Peer, monkeypatch) -> None:
+    monkeypatch.setattr(stream_server, "INBOUND_LIMIT", 2)
+    writers = [(await connect(one))[1] for _ in range(2)]
+    await until(lambda: one.transport.streams_open == 2)
+    await is_refused(one, hello, "connections")
+    for writer in writers:
         writer.close()
-        assert one.bodies == [b"\x91" + b"z" * 300]
-        assert one.dropped == {"tag": 1}
+
+
+async def test_silent_strangers_keep_no_peer_out(one: Peer, other: Peer, monkeypatch) -> None:
+    monkeypatch.setattr(stream_server, "STRANGERS_LIMIT", 2)
+    strangers = [(await connect(one, lambda _: b""))[1] for _ in range(5)]
+    other.send(one, large())
+    await until(lambda: one.inbound)
+    assert one.dropped["connections"] >= 3
+    for stranger in strangers:
+        stranger.close()
+
+
+async def test_incomplete_frames_are_limited_over_all_connections(
+    one: Peer, other: Peer, monkeypatch
+) -> None:
+    monkeypatch.setattr(stream_server, "BUFFERED_BYTES", 1 << 20)
+    junk = (60 << 20).to_bytes(4, "big") + bytes(300_000)
+    writers = [(await connect(one, lambda c: hello(c) + junk))[1] for _ in range(8)]
+    await until(lambda: one.dropped.get("stream_buffer") == 5)
+    other.send(one, large())
+    await until(lambda: one.inbound)
+    for writer in writers:
+        writer.close()
+
+
+async def test_one_invalid_frame_does_not_end_a_stream(one: Peer) -> None:
+    good = KEYRING.seal(b"\x91" + b"z" * 300)
+    bad = good[:-1] + bytes([good[-1] ^ 1])
+    reader, writer = await asyncio.open_connection(*one.address)
+    first = hello(await reader.readexactly(streams.CHALLENGE_BYTES))
+    data = first + record(b"\x01\x00" + bad) + record(b"\x01\x00" + good)
+    for position in range(0, len(data), 7):  # and small pieces are put together
+        writer.write(data[position : position + 7])
+        await asyncio.sleep(0)
+    await until(lambda: one.inbound)
+    writer.close()
+    assert one.bodies == [b"\x91" + b"z" * 300]
+    assert one.dropped == {"tag": 1}
 
 
 def test_transports_work_on_uvloop() -> None:
