@@ -184,7 +184,7 @@ def test_a_terminal_shows_whom_the_environment_named(remote: Remote) -> None:
 # --- agents of this process -----------------------------------------------------------------------
 
 
-async def test_agents_that_cannot_be_reached_from_here_answer_the_one_that_is_asked(
+async def test_one_agent_reports_on_those_the_cli_cannot_reach(
     tmp_path: Path,
 ) -> None:
     gossipctl = CommandLine(tmp_path).run

@@ -155,7 +155,7 @@ async def restore(agent: Served) -> None:
 
 
 @pytest.mark.slow
-async def test_generated_requests_get_documented_answers_and_leave_nothing_behind():
+async def test_generated_requests_get_documented_answers_without_leaks():
     async with served("us-east", "us-west", tokens=Tokens(read="reads", write="writes")) as [
         agent,
         _,

@@ -216,7 +216,7 @@ async def test_an_answer_that_has_not_changed_is_not_sent_again(agent: Served) -
     assert (await agent.ask("POST", ALL, {}, headers=known)).status == 200
 
 
-async def test_whoever_followed_an_agent_before_its_restart_gets_a_new_ticket(
+async def test_followers_get_a_new_ticket_after_a_restart(
     agent: Served, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     first = await agent.ask("POST", ALL, {})

@@ -39,7 +39,7 @@ async def test_a_key_that_both_sides_gave_away_belongs_to_the_later_owner(pair):
     assert refused.document["held"] == [{"key": "app.ttl", "owner": "ops"}]
 
 
-async def test_a_set_that_both_sides_wrote_becomes_exact_with_its_next_write(pair):
+async def test_the_next_write_repairs_a_set_written_on_both_sides(pair):
     east, west = pair
     await apply(east, "web", {"both": 0, "gone": 0})
     await agree(pair)

@@ -145,7 +145,7 @@ async def test_a_broken_value_is_no_excuse_for_another(agent):
     assert await put(agent, "app.port", 80) == 200
 
 
-async def test_a_version_on_trial_is_not_blamed_for_what_is_wrong_without_it(guarded):
+async def test_a_trial_is_not_blamed_for_existing_violations(guarded):
     await guarded.ask("DELETE", "/v1/schemas/app.web")
     assert await put(guarded, "app.web.port", "80") == 200
     await set_schema(guarded, query="?force")

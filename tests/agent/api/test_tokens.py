@@ -162,7 +162,7 @@ async def test_no_door_changes_what_a_token_may_not_write():
         assert written(agent) == before
 
 
-async def test_a_narrowed_token_is_good_for_its_keys_at_agents_that_were_told_of_nothing(agent):
+async def test_a_narrowed_token_works_without_being_registered(agent):
     part = ("app.web", "shop")
     reads, writes = (Part(access, part).token(*FILES_PAIR) for access in ("read", "write"))
     await put(agent, "app", {"web": {"ttl": 60}, HIDDEN: 1})
@@ -399,7 +399,7 @@ async def test_unknown_tokens_are_all_refused_alike(agent, token):
     assert (answer.status, answer.body) == (401, other.body)
 
 
-async def test_a_revoked_token_is_refused_by_every_agent_and_its_streams_end():
+async def test_revoking_a_token_ends_its_access_and_streams():
     async with served("us-east", "us-west", tokens=FILES) as pair:
         east, west = pair
         web = await create(east, "web", read=["app"])

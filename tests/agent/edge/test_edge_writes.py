@@ -237,7 +237,7 @@ async def test_sets_are_written_and_read_at_the_agent():
         assert (await edge.ask("GET", "/v1/swarm")).document["agent"] == "agent-0"
 
 
-async def test_schemas_are_set_at_the_agent_and_count_for_writes_at_the_edge(edge):
+async def test_schemas_apply_to_writes_at_an_edge(edge):
     assert (await edge.ask("PUT", "/v1/schemas/app.ttl", {"type": "integer"})).status == 200
     assert (await edge.ask("PUT", "/v1/state/app.ttl", "soon")).reason == "schema-violated"
     [found] = (await edge.ask("GET", "/v1/schemas")).document["schemas"]

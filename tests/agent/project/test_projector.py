@@ -193,7 +193,7 @@ async def test_agent_that_has_met_no_peer_writes_no_file(file: Path) -> None:
         assert document(file) == {"x": 1}
 
 
-async def test_only_agent_of_a_swarm_that_lost_its_data_replaces_nothing_by_nothing(
+async def test_lone_agent_that_lost_its_data_keeps_its_files(
     file: Path,
 ) -> None:
     async with projecting(projected(file)) as agent:

@@ -114,7 +114,7 @@ def test_a_link_cannot_be_cut_twice():
     cuts.check_disjoint(make("pair", "us-west", "eu-central"), active, REGIONS)
 
 
-def test_a_cut_is_as_long_as_was_asked_whatever_the_machines_clock_does(monkeypatch):
+def test_clock_jumps_do_not_change_the_length_of_a_cut(monkeypatch):
     wall = 1_000_000
     monkeypatch.setattr(partitions, "_now_ms", lambda: wall)
     timed = Cut("partition-1", "pair", (("us-east",), ("us-west",)), wall, wall + 60_000)
