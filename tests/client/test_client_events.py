@@ -37,20 +37,13 @@ def test_events_are_parsed_from_any_pieces(cuts):
     assert found == EVENTS
 
 
-def test_heartbeats_move_the_last_id():
-    parser = EventParser()
-
-    assert list(parser.feed(b": alive\nid: s-7\n\n")) == []
-    assert parser.last_id == "s-7"
-
-
 def test_incomplete_events_are_forgotten_on_reconnect():
     parser = EventParser()
-    assert list(parser.feed(b"id: s-1\n\nid: s-2\nevent: change\ndata: {")) == []
+    assert list(parser.feed(b": alive\nid: s-1\n\nid: s-2\nevent: change\ndata: {")) == []
 
     parser.reconnect()
 
-    assert parser.last_id == "s-1"
+    assert parser.last_id == "s-1", "that of the heartbeat"
     assert list(parser.feed(b"data: 1\n\n")) == [Event("message", "s-1", "1")]
 
 

@@ -32,10 +32,6 @@ def reasons(*changes: dict[str, Any], late: tuple[str, ...] = ()) -> list[str | 
     ]
 
 
-def test_members_that_hold_the_same_have_all():
-    assert reasons() == [None] * 3
-
-
 def test_a_different_state_counts_once_nobody_writes():
     [why, *others] = reasons({"state_hash": 8})
     assert why == "it holds another state than most, although nobody writes"
@@ -58,6 +54,7 @@ def test_who_does_not_get_what_others_had_is_left_behind():
     ("changed", "why"),
     [
         ({"behind": "it has just started"}, "it has just started"),
+        ({}, None),
         ({"members": 2}, "it knows 2 of 3 members"),
         ({"at": NOW - SILENT_SECONDS}, "it does not answer"),
     ],

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import base64
 from typing import Any
 
 import msgspec
@@ -12,6 +11,7 @@ import pytest
 from gossipswarm_agent.api import types
 from gossipswarm_agent.runtime import inquiry
 from gossipswarm_agent.runtime.drops import DropList
+from support.agent.agents import new_key
 from support.agent.served import Served, served
 from support.waiting import until
 
@@ -44,6 +44,7 @@ def fresh(monkeypatch: pytest.MonkeyPatch) -> None:
 async def test_any_agent_reports_all_members():
     key = bytes(range(32))
     async with served(*REGIONS, keys=[key]) as agents:
+        agents[1].agent.keys.install(new_key())  # so that members differ in their keys
         await agents[0].ask("PATCH", "/v1/config", {"fanout": 4})
         await until(lambda: len({a.agent.node.state.state_hash for a in agents}) == 1)
         for agent in agents:
@@ -60,14 +61,6 @@ async def test_any_agent_reports_all_members():
                 assert said.members_alive == 3
                 assert said.keys == about.agent.keys.ids()
                 assert said.state_hash == f"{about.agent.node.state.state_hash:016x}"
-
-
-async def test_the_report_says_who_holds_which_key():
-    other = base64.b64encode(bytes(range(1, 33))).decode()
-    async with served(*REGIONS, keys=[bytes(range(32))]) as agents:
-        agents[1].agent.keys.install(other)
-        found = await report(agents[0])
-        assert [len(member.report.keys) for member in found.members] == [1, 2, 1]
 
 
 async def test_silent_members_cost_a_bounded_time_and_keep_their_last_word(monkeypatch):

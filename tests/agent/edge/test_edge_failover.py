@@ -69,9 +69,7 @@ async def test_successor_is_dropped_when_the_agent_speaks_again(monkeypatch: pyt
         assert edge.edge.upstream.failovers == 0
 
 
-async def test_edge_that_was_suspended_keeps_its_agent(
-    edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
-):
+async def test_edge_that_was_suspended_keeps_its_agent(edge, monkeypatch):
     monkeypatch.setattr(upstream, "LOST_TICKS", 4)
     for _ in range(3):
         time.sleep(1.0)  # noqa: ASYNC251 - nothing runs meanwhile, as after SIGSTOP
@@ -144,9 +142,7 @@ def hello(**others: object) -> bytes:
     return frames.encode(frames.Hello(**given))
 
 
-async def test_edge_that_stops_reading_is_dropped(
-    agent: Served, edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
-):
+async def test_edge_that_stops_reading_is_dropped(agent, edge, monkeypatch):
     monkeypatch.setattr(attended, "STALLED_SECONDS", 3.0)
     reader, writer = await agent.connect(limit=1024)
     writer.transport.get_extra_info("socket").setsockopt(1, 8, 4096)  # SO_RCVBUF
@@ -186,9 +182,7 @@ async def test_agent_says_why_it_refuses_an_edge():
         assert (leaving.status, leaving.reason) == (503, "no-edges")
 
 
-async def test_invalid_or_silent_edges_are_dropped(
-    agent: Served, edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
-):
+async def test_invalid_or_silent_edges_are_dropped(agent, edge, monkeypatch):
     async def say(message: bytes) -> None:
         """Say this, and listen until the agent closes the connection."""
         url = f"{agent.url}/v1/replica?swarm=tests&version=1"

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 from unittest.mock import Mock
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -107,11 +108,6 @@ def level_edge(state: State, prefixes: Prefixes = None) -> Stream:
     return stream
 
 
-def rows_sent(stream: Stream) -> int:
-    found = map(frames.decode_from_agent, stream.sent)
-    return sum(len(frame.batches) for frame in found if isinstance(frame, frames.Rows))
-
-
 # --- examples -------------------------------------------------------------------------------------
 
 
@@ -127,34 +123,24 @@ def test_new_write_reaches_a_level_edge_in_one_frame():
     assert stream.replica.number == stream.feed.number == 2
 
 
-def test_resuming_edge_is_sent_only_missing_rows():
-    state = new_state("a")
+@pytest.mark.parametrize("resumes_at", ["same", "other"])
+def test_resuming_edge_is_sent_only_missing_rows(resumes_at):
+    state, other = new_state("a"), new_state("b")
     for number in range(500):
         put(state, f"k{number}", number)
     replica = level_edge(state).replica
-    put(state, "late", 1)
+    exchange(state, other)
+    source = state if resumes_at == "same" else other
+    put(source, "late", 1)
 
-    resumed = Stream(replica, Feed(state))
+    resumed = Stream(replica, Feed(source))
     resumed.bring_level()
 
     [frame] = map(frames.decode_from_agent, resumed.sent)
     assert isinstance(frame, frames.Rows)
     [batch] = frame.batches
-    assert b"late" in batch
+    assert replica.state.read("late").value == 1
     assert len(batch) < 200
-    assert replica.wholes == 1
-
-
-def test_edge_resumes_at_another_agent():
-    one, other = new_state("one"), new_state("other")
-    put(one, "k", 1)
-    exchange(one, other)
-    replica = level_edge(one).replica
-    put(other, "k", 2)
-
-    Stream(replica, Feed(other)).bring_level()
-
-    assert replica.state.read("k").value == 2
     assert replica.wholes == 1
 
 

@@ -19,7 +19,7 @@ from gossipswarm_agent.runtime.config import Seed
 from support.agent.application import application
 from support.agent.edges import edge_of
 from support.agent.projection import projected, shows
-from support.agent.served import Served, one_agent
+from support.agent.served import one_agent
 from support.waiting import until
 
 NOBODY = [Seed("127.0.0.1", 9)]
@@ -81,9 +81,7 @@ async def test_edge_without_agents_writes_saved_state(
         assert shows(file, {"ttl": 60})
 
 
-async def test_old_saved_state_does_not_revert_a_file(
-    agent: Served, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-):
+async def test_old_saved_state_does_not_revert_a_file(agent, tmp_path, monkeypatch):
     monkeypatch.setattr(edges, "ALONE_SECONDS", 0.0)
     file, data, older = tmp_path / "app.json", tmp_path / "data", tmp_path / "older"
     for ttl in (1, 2):
@@ -152,7 +150,7 @@ async def test_agent_metrics_count_files_of_edges(tmp_path: Path):
     ],
     ids=["cut off", "deep list", "deep object", "surrogate", "wrong type"],
 )
-async def test_malformed_report_of_an_edge_hides_no_others(agent: Served, said: str):
+async def test_malformed_report_of_an_edge_hides_no_others(agent, said):
     async with (
         edge_of(agent),
         agent.session.ws_connect(f"{agent.url}/v1/replica?swarm=tests") as socket,
@@ -178,7 +176,7 @@ async def test_malformed_report_of_an_edge_hides_no_others(agent: Served, said: 
     ],
     ids=["region", "labels", "label", "prefix"],
 )
-async def test_edges_cannot_make_the_list_long(agent: Served, excess: dict[str, Any]):
+async def test_edges_cannot_make_the_list_long(agent, excess):
     async with agent.session.ws_connect(f"{agent.url}/v1/replica?swarm=tests") as socket:
         told = {"region": "us-east", "prefixes": None, **excess}
         await socket.send_bytes(frames.encode(frames.Hello(name="raw", seen={}, **told)))

@@ -12,8 +12,8 @@ import pytest
 from gossipswarm_agent.edge import edge as edges
 from gossipswarm_agent.edge import hub, saved, upstream
 from gossipswarm_agent.runtime.times import now_ms
-from support.agent.edges import ServedEdge, edge_of
-from support.agent.served import Served, one_agent
+from support.agent.edges import edge_of
+from support.agent.served import one_agent
 from support.waiting import SECONDS, until
 
 
@@ -154,7 +154,7 @@ async def test_an_edge_that_stops_while_it_saves_saves_once_more_afterwards(
     assert most == [1, 1]
 
 
-async def test_restarted_edge_fetches_only_what_is_missing(agent: Served, tmp_path: Path):
+async def test_restarted_edge_fetches_only_what_is_missing(agent, tmp_path):
     for number in range(20):
         await agent.ask("PUT", f"/v1/state/k{number}", number)
     async with edge_of(agent, data_dir=tmp_path):
@@ -184,18 +184,14 @@ async def test_edge_with_prefixes_answers_for_no_other_keys(agent):
 # --- bugs -----------------------------------------------------------------------------------------
 
 
-async def test_age_of_an_edge_is_right_whatever_the_clock_does(
-    edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
-):
+async def test_age_of_an_edge_is_right_whatever_the_clock_does(edge, monkeypatch):
     monkeypatch.setattr(upstream, "now_ms", lambda: now_ms() + 3_600_000)
     age = edge.edge.upstream.silence_seconds()
     assert age is not None
     assert age < 3600
 
 
-async def test_rows_lost_at_an_edge_are_noticed_and_fetched(
-    agent: Served, monkeypatch: pytest.MonkeyPatch
-):
+async def test_rows_lost_at_an_edge_are_noticed_and_fetched(agent, monkeypatch):
     monkeypatch.setattr(hub, "HASH_BEATS", 1)
     await agent.ask("PUT", "/v1/state/k", 1)
     async with edge_of(agent) as edge:
@@ -207,9 +203,7 @@ async def test_rows_lost_at_an_edge_are_noticed_and_fetched(
 
 
 @pytest.mark.parametrize("broken", ["take", "publish", "_watch"])
-async def test_edge_recovers_from_an_exception(
-    agent: Served, edge: ServedEdge, broken: str, monkeypatch: pytest.MonkeyPatch
-):
+async def test_edge_recovers_from_an_exception(agent, edge, broken, monkeypatch):
     """In applying a frame, in telling watchers of it, and in looking after the connection."""
     monkeypatch.setattr(upstream, "UNSOUND_SECONDS", 0.05)
     place = {

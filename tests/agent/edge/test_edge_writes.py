@@ -17,7 +17,7 @@ from gossipswarm_agent.core.errors import WriteRefused
 from gossipswarm_agent.edge import frames, upstream
 from gossipswarm_agent.runtime.config import Seed, Tokens
 from gossipswarm_agent.runtime.ports import bind_api
-from support.agent.edges import ServedEdge, edge_of
+from support.agent.edges import edge_of
 from support.agent.served import Served, one_agent, served
 from support.certificates import Certificate
 from support.waiting import until
@@ -85,9 +85,7 @@ REFUSED: list[tuple[str, str, bytes | None, dict[str, str], int, str]] = [
 ]
 
 
-async def test_refusals_are_those_of_the_agent(
-    agent: Served, edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
-):
+async def test_refusals_are_those_of_the_agent(agent, edge, monkeypatch):
     for method, path, body, headers, status, reason in REFUSED:
         here, there = [
             await each.ask(
@@ -188,9 +186,7 @@ async def test_write_has_an_unknown_outcome_if_its_agent_is_lost(monkeypatch: py
         assert (await edge.ask("PUT", "/v1/state/k", 1)).status == 200
 
 
-async def test_write_has_an_unknown_outcome_if_its_agent_hangs(
-    agent: Served, edge: ServedEdge, monkeypatch: pytest.MonkeyPatch
-):
+async def test_write_has_an_unknown_outcome_if_its_agent_hangs(agent, edge, monkeypatch):
     monkeypatch.setattr(agent.agent, "write", lambda *_, **__: asyncio.Event().wait())
     monkeypatch.setattr(upstream, "LOST_TICKS", 5)
     monkeypatch.setattr(frames, "BEAT_SECONDS", 60.0)
@@ -213,7 +209,7 @@ async def test_batch_breaks_off_if_its_agent_is_lost(agent, edge):
                 raise AssertionError("the end of a batch that did not end")
 
 
-async def test_agent_certificates_are_verified(agent: Served, tmp_path: Path):
+async def test_agent_certificates_are_verified(agent, tmp_path):
     ours, theirs = (Certificate(tmp_path / name, "agents.example") for name in ("ours", "theirs"))
     server = await serve(agent.agent, bind_api("127.0.0.1"), tls=ours.shown())
     host, _, port = server.address.rpartition(":")

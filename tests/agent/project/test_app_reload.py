@@ -237,3 +237,5 @@ async def test_restarted_agent_tells_the_application_again(file: Path, tmp_path:
         assert (await app.line()).startswith("post /reload")
         await until(lambda: follower_of(agent).applied)
         assert metric(agent, "writes_total") == 0
+        await agent.write(put("app.x", 2))
+        await until(lambda: shows(file, {"x": 2}) and agent.ready)

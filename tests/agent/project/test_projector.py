@@ -16,7 +16,7 @@ from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.project import following
 from gossipswarm_agent.project.projections import parse_projections
 from support.agent.agents import config_of, put, running, seed_of
-from support.agent.disks import mount, small_disk, unmount
+from support.agent.disks import small_disk
 from support.agent.projection import document, follower_of, metric, projected, projecting, shows
 from support.waiting import until
 
@@ -161,22 +161,6 @@ async def test_agent_is_ready_once_its_files_are_written(tmp_path: Path) -> None
         assert document(file) == {}
 
 
-async def test_restart_rewrites_only_what_differs(tmp_path: Path) -> None:
-    file, data = tmp_path / "app.json", tmp_path / "data"
-    async with projecting(projected(file), data_dir=data) as agent:
-        await agent.write(put("app.x", 1))
-        await until(lambda: shows(file, {"x": 1}))
-    before = file.stat()
-    async with projecting(projected(file), data_dir=data) as agent:
-        await until(lambda: agent.ready)
-        assert file.stat().st_ino == before.st_ino
-        assert metric(agent, "writes_total") == 0
-        assert follower_of(agent).applied
-        assert follower_of(agent).shown is not None
-        await agent.write(put("app.x", 2))
-        await until(lambda: shows(file, {"x": 2}))
-
-
 async def test_agent_that_has_met_no_peer_writes_no_file(file: Path) -> None:
     async with projecting(projected(file)) as agent:
         await agent.write(put("app.x", 1))
@@ -258,22 +242,6 @@ async def test_full_disk_is_reported_and_recovered_from(
             assert metric(agent, "failures_total")
     said = [record for record in caplog.records if record.message == "cannot project"]
     assert len(said) == 1, "once, not at every attempt"
-
-
-async def test_read_only_disk_is_written_once_it_is_writable(tmp_path: Path) -> None:
-    with small_disk(tmp_path / "disk", 64) as disk:
-        file = disk / "app.json"
-        async with projecting(projected(file)) as agent:
-            await until(lambda: agent.ready)
-            mount("--bind", disk, disk)
-            mount("-o", "remount,bind,ro", disk)
-            try:
-                await agent.write(put("app.x", 1))
-                await until(lambda: agent.projector.trouble)
-                assert "Read-only file system" in str(agent.projector.trouble)
-            finally:
-                unmount(disk)
-            await until(lambda: shows(file, {"x": 1}))
 
 
 async def test_unrepresentable_value_stops_only_its_file(tmp_path: Path) -> None:

@@ -22,7 +22,8 @@ def small_disk(path: Path, kibibytes: int) -> Iterator[Path]:
     try:
         yield path
     finally:
-        unmount(path)
+        # Lazily: a thread that writes, or tries to, may have something open there.
+        subprocess.run(["umount", "--lazy", path], check=True)
 
 
 @contextmanager
@@ -39,9 +40,3 @@ def full_disk(largest: int) -> Iterator[None]:
 def mount(*arguments: str | Path) -> None:
     """Mount something. Raises CalledProcessError."""
     subprocess.run(["mount", *arguments], check=True, capture_output=True)
-
-
-def unmount(path: Path) -> None:
-    """Take the latest mount at ``path`` away."""
-    # Lazily: a thread that writes, or tries to, may have something open there.
-    subprocess.run(["umount", "--lazy", path], check=True)
