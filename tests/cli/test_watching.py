@@ -33,6 +33,7 @@ def gossipctl(tmp_path: Path) -> Iterator[CommandLine]:
 @pytest.mark.slow
 def test_a_watch_goes_on_at_another_agent(gossipctl: CommandLine) -> None:
     gossipctl("gossip", "state-update", "--key", "app", "--value", '{"kept": 1, "gone": 1}')
+    wait_until(Local("watched").is_whole)
     watch = gossipctl.start(*WATCH)
     terminal = Terminal(gossipctl.environment, *WATCH)
     assert watch.stdout is not None

@@ -126,6 +126,7 @@ async def test_keys_are_found_changed_and_undone_by_keyboard(tmp_path):
         assert label == "Undo: shop.ttl, version 2"
         await tab.press("Enter", "\r")
         await tab.sees("#history", "version 3", "undo of version 2")
+        await agree([east, west])
         assert west.agent.read("shop.ttl").value == 60
         assert tab.complaints == []
 
