@@ -100,18 +100,13 @@ def _problem(status: int, reason: str, **more: object) -> bytes:
         + b"\r\n0\r\nTrailer: x\r\n\r\n",
         b"HTTP/1.1 100 Continue\r\n\r\n" + _with_length(VALUE),
         b"HTTP/1.0 200 OK\r\ncontent-length:21\r\n\r\n" + VALUE,
+        OK + b"Connection: close\r\n\r\n" + VALUE,
     ],
-    ids=["length", "chunked", "interim", "http/1.0"],
+    ids=["length", "chunked", "interim", "http/1.0", "until closed"],
 )
 def test_answers_may_have_any_framing(server, answer):
+    server.closes = b"Connection: close" in answer
     server.answers = [answer]
-    with Client(server.url, retries=0, timeout=60) as client:
-        assert client.get("a").value == 1
-
-
-def test_answers_without_a_length_end_with_the_connection(server):
-    server.answers = [OK + b"Connection: close\r\n\r\n" + VALUE]
-    server.closes = True
     with Client(server.url, retries=0, timeout=60) as client:
         assert client.get("a").value == 1
 
@@ -142,18 +137,11 @@ def test_connections_are_reused(server):
     ids=["ssh", "status", "length", "chunk", "json", "head", "proxy", "fault", "closed", "half"],
 )
 def test_invalid_answers_raise_an_error(server, answer, kind, says):
-    server.answers = [answer]
-    limit = 0.5 if kind is TimedOut else 60
-    with Client(server.url, retries=0, timeout=limit) as client, pytest.raises(kind, match=says):
-        client.get("a")
-
-
-def test_the_next_call_after_an_invalid_answer_works(server):
-    server.answers = [b"nonsense\r\n\r\n", _with_length(VALUE)]
-    with Client(server.url, retries=0) as client:
-        with pytest.raises(ProtocolError):
-            client.get("a")
-        assert client.get("a").value == 1
+    server.answers = [answer, _with_length(VALUE)]
+    with Client(server.url, retries=0, timeout=60) as client:
+        with pytest.raises(kind, match=says):
+            client.get("a", timeout=0.5 if kind is TimedOut else 60)
+        assert client.get("a").value == 1, "the next call works"
 
 
 def test_slow_answers_do_not_extend_the_timeout(server):

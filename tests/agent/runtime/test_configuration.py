@@ -73,20 +73,15 @@ def test_errors_say_what_is_expected(flags, environment, complaint: str) -> None
         load(flags, environment)
 
 
-def test_service_variables_of_kubernetes_are_ignored() -> None:
-    load(
-        BASE,
-        {
-            "GOSSIPSWARM_DEMO_SERVICE_HOST": "10.0.0.1",
-            "GOSSIPSWARM_DEMO_SERVICE_PORT_API": "7601",
-            "GOSSIPSWARM_DEMO_PORT_7601_TCP_ADDR": "10.0.0.1",
-            "GOSSIPSWARM_DEMO_PORT": "tcp://10.0.0.1:7601",
-        },
-    )
-
-
-def test_agents_start_in_a_shell_that_has_evaluated_agent_env() -> None:
-    load(BASE, {"GOSSIPSWARM_API": "http://127.0.0.1:7601", "GOSSIPSWARM_TOKEN": "secret"})
+def test_variables_of_services_and_of_agent_env_are_ignored() -> None:
+    services = {
+        "GOSSIPSWARM_DEMO_SERVICE_HOST": "10.0.0.1",
+        "GOSSIPSWARM_DEMO_SERVICE_PORT_API": "7601",
+        "GOSSIPSWARM_DEMO_PORT_7601_TCP_ADDR": "10.0.0.1",
+        "GOSSIPSWARM_DEMO_PORT": "tcp://10.0.0.1:7601",
+    }
+    agent_env = {"GOSSIPSWARM_API": "http://127.0.0.1:7601", "GOSSIPSWARM_TOKEN": "secret"}
+    load(BASE, services | agent_env)
 
 
 def test_the_file_is_read_as_kubernetes_reads_yaml(tmp_path: Path) -> None:
