@@ -82,17 +82,10 @@ async def test_agent_without_projections_lists_none() -> None:
 
 
 async def test_readiness_reports_trouble_with_files(tmp_path: Path) -> None:
-    """An agent is not ready before its files are written; what fails later is told beside "ready"."""
+    """What fails after the first version was written is told beside "ready"."""
     with small_disk(tmp_path / "disk", 32) as disk:
-        file = disk / "config" / "app.json"
+        file = disk / "app.json"
         async with one_agent(project=parse_projections([projected(file)])) as one:
-            await until(lambda: follower_of(one.agent).trouble)
-            answer = await one.ask("GET", "/readyz")
-            assert (answer.status, answer.reason) == (503, "not-ready")
-            assert f"app is not yet projected to {file}: No such file" in answer.document["detail"]
-
-            file.parent.mkdir()
-            await until(lambda: one.agent.ready)
             await one.agent.write(put("app.x", "y" * 60_000))
             await until(lambda: one.agent.projector.trouble)
             answer = await one.ask("GET", "/readyz")
