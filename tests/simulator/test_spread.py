@@ -8,12 +8,16 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from gossipswarm_agent.core.events import Received
+from gossipswarm_agent.core.replication.broadcast import UPLINK
 from gossipswarm_agent.core.replication.receipts import ASK_AFTER
 from gossipswarm_agent.core.settings import Settings, merge
+from gossipswarm_agent.core.wire.frames import Frame, Inbound
 from gossipswarm_agent.core.wire.messages import Delta, LinkState, decode, encode
 from gossipswarm_simulator.network import Link
 from gossipswarm_simulator.scaling import Spreading, introduce, measure
 from gossipswarm_simulator.world import EPOCH_MS, World
+from support.core.replicas import new_state, put
 from support.core.swarms import (
     CENTRAL,
     EAST,
@@ -24,6 +28,7 @@ from support.core.swarms import (
     relays,
     small_world,
     traffic,
+    values,
 )
 
 
@@ -182,7 +187,17 @@ def test_busy_swarm_loses_no_write_with_its_relay() -> None:
     assert count(world, "relay_batches") > 0
 
 
-def test_relays_never_merge_a_write_twice() -> None:
+def test_write_handed_to_a_relay_twice_is_merged_once() -> None:
+    world = small_world(1)
+    body = encode(put(new_state("writer"), "app.x", 1))
+    twice = [Inbound(Frame(body), 1, UPLINK, ("writer", 1), b"session", n) for n in (1, 2)]
+    world.feed(world.agents[relays(world, EAST)[0]], Received(twice))
+    world.run(0.05)
+    assert values(world, "app.x") == {1}
+    assert count(world, "dropped_invalid") == count(world, "updates_in_repair") == 0
+
+
+def test_stream_survives_loss_and_duplication() -> None:
     world = small_world(3, per_region=5, link=Link(loss=0.25, duplication=0.2))
     names = list(world.agents)
     for index in range(250):
