@@ -50,7 +50,11 @@ def run(*, quick: bool) -> Result:
         if found is None:
             rows.append((f"memberlist, {name}", f"did not form in {ATTEMPTS} tries", "", ""))
             continue
-        took = [each if each >= 0 else float("inf") for each in found["took_ms"]]
+        # The write that is under way when the time is over says nothing.
+        took = [each for each in found["took_ms"] if each >= 0]
+        if not took:
+            rows.append((f"memberlist, {name}", f"not within {LIMIT_SECONDS} s", "", ""))
+            continue
         middle = percentile(took, 0.5)
         rows.append(
             (f"memberlist, {name}", ms(middle), ms(percentile(took, 0.99)), f"{middle / own:.1f}")
@@ -81,6 +85,9 @@ until all are everywhere, or {LIMIT_SECONDS} s or {LIMIT_MIB // 1024} GiB are ov
                 ],
             ),
         ],
+        notes="""
+Tuned, memberlist depends on how much processor time the machine has to spare for its rounds: on two shared cores its median has been
+115 ms in one run and 8 s in another. Take the lower figure for what it can do.""",
         figures={
             "one_write_ms": {
                 "gossipswarm": reached,
