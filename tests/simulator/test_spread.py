@@ -13,7 +13,7 @@ from gossipswarm_agent.core.replication.broadcast import UPLINK
 from gossipswarm_agent.core.replication.receipts import ASK_AFTER
 from gossipswarm_agent.core.settings import Settings, merge
 from gossipswarm_agent.core.wire.frames import Frame, Inbound
-from gossipswarm_agent.core.wire.messages import Delta, LinkState, decode, encode
+from gossipswarm_agent.core.wire.messages import Ack, Delta, LinkState, decode, encode
 from gossipswarm_simulator.network import Link
 from gossipswarm_simulator.scaling import Spreading, introduce, measure
 from gossipswarm_simulator.world import EPOCH_MS, World
@@ -195,6 +195,16 @@ def test_write_handed_to_a_relay_twice_is_merged_once() -> None:
     world.run(0.05)
     assert values(world, "app.x") == {1}
     assert count(world, "dropped_invalid") == count(world, "updates_in_repair") == 0
+
+
+def test_relay_wakes_up_for_a_write_that_came_with_a_probe() -> None:
+    world = small_world(1)
+    bodies = {UPLINK: encode(put(new_state("writer"), "app.x", 1)), 0: encode(Ack("writer", 1))}
+    both = [Inbound(Frame(bodies[way]), 1, way, ("writer", 1), b"session", way) for way in bodies]
+    name = relays(world, EAST)[0]
+    world.feed(world.agents[name], Received(both))
+    world.run(0.001)
+    assert node(world, name).read("app.x") is not None
 
 
 def test_stream_survives_loss_and_duplication() -> None:

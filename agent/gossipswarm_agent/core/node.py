@@ -240,10 +240,10 @@ class Node:
             self._changed.clear()
             self._ctx.effects.append(Changed(keys))
             self.parameters.note_changes(keys)
+        # Writes wake up few, and nobody later than before.
+        woken = min(self.relay.deadline, self.rounds.deadline, self.sync.deadline)
+        self._calm_until = min(self._calm_until, woken)
         if not (self._busied or self._attended):
-            # Nothing but writes, which wake up few, and nobody later than before.
-            woken = min(self.relay.deadline, self.rounds.deadline, self.sync.deadline)
-            self._calm_until = min(self._calm_until, woken)
             self.deadline = min(self.deadline, self._calm_until, self.regions.deadline)
             return
         self._attended = False
