@@ -105,6 +105,7 @@ class StreamServer:
                 if len(frame) > LARGE_FRAME:
                     await self._turns.begin()
                 self._take(connection, frame)
+                del frame  # or an idle connection would keep megabytes
         except Rejected as rejected:
             self._counters.drop(rejected.reason)
         except (OSError, EOFError):

@@ -138,6 +138,7 @@ class _PeerStream:
                     counters.stream_frames_out += 1
                     counters.bytes_out += len(data)
                     writer.write(data)
+                    del data  # or an idle connection would keep megabytes
                     async with asyncio.timeout(IDLE_SECONDS):
                         await writer.drain()
                 async with asyncio.timeout(IDLE_SECONDS):

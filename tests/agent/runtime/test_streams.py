@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
+import tracemalloc
 from collections.abc import Callable
 from contextlib import closing, suppress
 
@@ -85,6 +86,18 @@ async def test_large_frames_of_many_agents_leave_room_for_small_ones(monkeypatch
         count()
         await until(lambda: all(other.inbound for other in others))
         assert len(set(rounds)) == len(others), rounds
+
+
+async def test_idle_streams_keep_no_frame(one: Peer, other: Peer) -> None:
+    tracemalloc.start()
+    try:
+        one.send(other, large(8 << 20), tree=0)
+        await until(lambda: other.inbound)
+        other.inbound.clear()
+        await until(lambda: tracemalloc.get_traced_memory()[0] < 4 << 20)
+        assert one.transport.streams_open == other.transport.streams_open == 1
+    finally:
+        tracemalloc.stop()
 
 
 async def test_frames_are_compressed_on_request(one: Peer, other: Peer) -> None:
