@@ -38,7 +38,8 @@ compete with the first for the same processors and links."""
 LAGGING_LIMIT: Final = 256
 """Frames whose further trees wait; beyond that they go out at once."""
 _REMEMBERED: Final = 4096
-"""Frames per generation of the duplicate filter; two generations are kept."""
+_REMEMBERED_SECONDS: Final = 5.0
+"""Size and age of a generation of the duplicate filter; two are kept. A copy that comes even later is handled again, to no effect."""
 
 _Unless: TypeAlias = Callable[[], bool] | None
 
@@ -56,6 +57,7 @@ class Broadcast:
         """Of the live members, by region, sorted."""
         self._passed: dict[tuple[bytes, int], int] = {}
         self._passed_before: dict[tuple[bytes, int], int] = {}
+        self._passed_until = 0.0
         self._lagging: deque[tuple[float, Frame, int, _Unless]] = deque()
         """When to start which frame, on which tree, unless what."""
 
@@ -107,7 +109,8 @@ class Broadcast:
         if known & bit:
             return False
         self._passed[key] = known | bit
-        if len(self._passed) >= _REMEMBERED:
+        if len(self._passed) >= _REMEMBERED or self._ctx.now.mono > self._passed_until:
+            self._passed_until = self._ctx.now.mono + _REMEMBERED_SECONDS
             self._passed_before, self._passed = self._passed, {}
         if bit != 1 and inbound.hop < 64:
             targets = self._targets_of(sender, tree)

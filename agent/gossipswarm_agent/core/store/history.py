@@ -6,14 +6,13 @@ Of the former rows of a leaf one is kept while fewer than ``history_versions`` a
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
-from itertools import repeat
 from operator import attrgetter
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 from gossipswarm_agent.core.settings import DEFAULTS, Settings
+from gossipswarm_agent.core.store.copy_on_write import CopyOnWrite
 from gossipswarm_agent.core.wire.rows import Dot, Row
 
 age_of: Callable[[Row], tuple[int, str, int]] = attrgetter("clock", "origin", "sequence")
@@ -21,13 +20,6 @@ age_of: Callable[[Row], tuple[int, str, int]] = attrgetter("clock", "origin", "s
 _limits_of = attrgetter("history_versions", "history_bytes", "history_exclude")
 
 _Versions: TypeAlias = tuple[Row, ...]
-_Rows = TypeVar("_Rows")
-
-
-def without(rows: dict[str, _Rows], keys: Collection[str]) -> dict[str, _Rows]:
-    """Take these leaves out. What is left may be a new dictionary: one keeps the room that it once took."""
-    deque(map(rows.pop, keys, repeat(None)), maxlen=0)
-    return dict(rows) if len(keys) > len(rows) // 2 else rows
 
 
 class Replaced:
@@ -39,7 +31,7 @@ class Replaced:
         self.rows = rows
         self.keys = [row.key for row in rows]
         self.limits: tuple[int, int, Sequence[str]] | None = None
-        self.before: list[_Versions | None] = []
+        self.before: Sequence[_Versions | None] = []
         """What was remembered of their leaves..."""
         self.after: dict[str, _Versions] = {}
         """...and is then."""
@@ -49,7 +41,7 @@ class History:
     """The former rows of one store, by leaf."""
 
     def __init__(self) -> None:
-        self._rows: dict[str, _Versions] = {}
+        self._rows: CopyOnWrite[_Versions] = CopyOnWrite()
         """The latest last."""
         self.forked: set[str] = set()
         """Leaves that had concurrent writes, or may have had."""
@@ -66,13 +58,14 @@ class History:
         self._excluded = tuple(f"{prefix}." for prefix in settings.history_exclude)
         if before != self._limits:
             kept = {key: self._cut(key, rows) for key, rows in self._rows.items()}
-            self._rows = {key: rows for key, rows in kept.items() if rows}
+            self._rows = CopyOnWrite()
+            self._rows.update({key: rows for key, rows in kept.items() if rows})
 
     def add(self, replaced: Replaced) -> None:
         """Others took the place of these rows."""
         if not replaced.rows or not self._limits[0]:
             return
-        before = list(map(self._rows.get, replaced.keys))
+        before = self._rows.get_all(replaced.keys)
         if replaced.limits != self._limits or replaced.before != before:
             replaced.limits, replaced.before = self._limits, before
             replaced.after = self._after(replaced)
@@ -125,7 +118,7 @@ class History:
 
     def keys(self) -> AbstractSet[str]:
         """The leaves that have former rows, as of now."""
-        return self._rows.keys()
+        return set(self._rows)
 
     def of(self, key: str) -> Sequence[Row]:
         """The former rows of a leaf, the latest last."""
@@ -135,13 +128,14 @@ class History:
         """Whether this is a former row."""
         return row in self._rows.get(row.key, ())
 
-    def forget(self, keys: Collection[str]) -> None:
+    def forget(self, keys: AbstractSet[str]) -> None:
         """Drop the former rows of these leaves."""
         self.forked.difference_update(keys)
-        self._rows = without(self._rows, keys)
+        self._rows.discard(keys)
 
     def remove(self, key: str, dots: Collection[Dot]) -> None:
         """Drop the former rows of a leaf that belong to these writes."""
-        rows = tuple(row for row in self._rows.pop(key, ()) if row.dot not in dots)
+        rows = tuple(row for row in self._rows.get(key, ()) if row.dot not in dots)
+        self._rows.discard({key})
         if rows:
-            self._rows[key] = rows
+            self._rows.update({key: rows})

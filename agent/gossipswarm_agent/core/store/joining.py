@@ -62,20 +62,17 @@ class Joined(msgspec.Struct):
 
 def join(batch: Batch, held: Sequence[Held]) -> Joined:
     """What the batch does to leaves that hold this."""
-    memo: dict[int, tuple[Sequence[Held], Joined]] = batch.__dict__.setdefault(_MEMO, {})
-    # Agents of one region hold the very same rows, which compare in no time. Those of the next hold equal ones.
-    sample = id(held[-1]) if held else 0
-    known = memo.get(sample) or next(iter(memo.values()), None)
+    known: tuple[Sequence[Held], Joined] | None = batch.__dict__.get(_MEMO)
     if known is None or known[0] != held:
-        known = memo[sample] = held, _join(batch, held)
-    return memo.setdefault(sample, (held, known[1]))[1]
+        known = batch.__dict__[_MEMO] = held, _join(batch, held)
+    return known[1]
 
 
 def _join(batch: Batch, held: Sequence[Held]) -> Joined:
     if not held and not batch.deleted:
-        rows = dict(zip(batch.keys, batch.rows, strict=True))
+        rows = {row.key: row for row in batch.rows}
         if len(rows) == len(batch.keys):
-            keys = tuple(batch.keys)
+            keys = tuple(rows)
             return Joined(rows, keys, keys, sum(map(_hash_of, batch.rows)))
     return _join_row_by_row(batch, held)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right, insort
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from collections.abc import Set as AbstractSet
 from itertools import chain, filterfalse
 from typing import Final
@@ -28,13 +28,14 @@ class KeyIndex:
     def __init__(self) -> None:
         self.interior: set[str] = set()
         self._ordered: list[str] = []
-        self._new: list[str] = []
+        self._new: list[Collection[str]] = []
+        """As they came: the agents of a process share them."""
         self._gone = 0
         """Leaves that went since ``interior`` was exact."""
 
-    def add(self, keys: Iterable[str], parents: AbstractSet[str]) -> Sequence[str]:
+    def add(self, keys: Collection[str], parents: AbstractSet[str]) -> Sequence[str]:
         """Note leaves that were not there before, and the keys one step above them; the prefixes that became interior."""
-        self._new += keys
+        self._new.append(keys)
         return self._raise(parents)
 
     def _raise(self, parents: AbstractSet[str]) -> Sequence[str]:
@@ -56,11 +57,11 @@ class KeyIndex:
                 del ordered[bisect_left(ordered, key)]
         else:
             self._ordered = list(filterfalse(keys.__contains__, self._ordered))
-            self._new = list(filterfalse(keys.__contains__, self._new))
+            self._new = [list(filterfalse(keys.__contains__, chain(*self._new)))]
         self._gone += len(keys)
-        if self._gone > _GONE_FACTOR * (len(self._ordered) + len(self._new)):
+        if self._gone > _GONE_FACTOR * sum(map(len, self._new), len(self._ordered)):
             self._gone, self.interior = 0, set()
-            self._raise(parents_of(chain(self._ordered, self._new)))
+            self._raise(parents_of(chain(self._ordered, *self._new)))
 
     def forget_empty(self, keys: Iterable[str]) -> set[str]:
         """Take those of these keys for interior no more that no leaf lies below; which they are."""
@@ -87,9 +88,8 @@ class KeyIndex:
         return ordered[first : bisect_left(ordered, end) if end else None]
 
     def _in_order(self) -> list[str]:
-        new = self._new
-        if new:
-            self._new = []
+        if self._new:
+            new, self._new = list(chain(*self._new)), []
             if len(new) <= _ONE_BY_ONE:
                 for key in new:
                     insort(self._ordered, key)

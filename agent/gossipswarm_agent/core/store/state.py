@@ -224,7 +224,7 @@ class State:
             if gone:
                 self._store.remove(key, gone)
                 if not self._store.rows(key):
-                    self._store.history.forget((key,))  # as the others have
+                    self._store.history.forget({key})  # as the others have
                 self._tombstones.note(gone)
                 changed.append(key)
         self.feed.mended += bool(changed)

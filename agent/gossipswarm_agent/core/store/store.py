@@ -16,8 +16,9 @@ import msgspec
 
 from gossipswarm_agent.core import paths
 from gossipswarm_agent.core.store.claims import OWNERS, Claims
+from gossipswarm_agent.core.store.copy_on_write import CopyOnWrite, without
 from gossipswarm_agent.core.store.dotindex import DotIndex
-from gossipswarm_agent.core.store.history import History, Replaced, age_of, without
+from gossipswarm_agent.core.store.history import History, Replaced, age_of
 from gossipswarm_agent.core.store.joining import Deletions, Held, deletions, join
 from gossipswarm_agent.core.store.keyindex import KeyIndex
 from gossipswarm_agent.core.store.resolution import EMPTY_OBJECT
@@ -67,7 +68,7 @@ class Store:
         """Leaves in them."""
         self.overlaps: set[str] = set()
         """Leaves that have a value and, perhaps, leaves below them."""
-        self.collected: dict[str, Row] = {}
+        self.collected: CopyOnWrite[Row] = CopyOnWrite()
         """Collected tombstones. A write that did not know one brings it back, and loses or wins like
         everywhere else; a new local write goes on from it."""
         self._collections: deque[Deletions] = deque()
@@ -157,8 +158,8 @@ class Store:
         """Join every row of the batch in."""
         keys, siblings = batch.keys, self.siblings
         risen: list[str] = []
-        if self.collected and not self.collected.keys().isdisjoint(keys):
-            risen += self._restore(self.collected.keys() & keys)
+        if collected := self.collected.among(keys):
+            risen += self._restore(collected)
         held: list[Held] = []
         if not self.leaves.keys().isdisjoint(keys):
             held += map(self.leaves.get, keys)
@@ -219,13 +220,15 @@ class Store:
         self.deletions.append(new)
         self._deletions_size += len(new.rows)
         if self._deletions_size > _SPARE + 2 * self.tombstones:
-            alone = self._still_deleted(self.deletions)
+            alone: dict[str, Row] = {}
+            for each in self.deletions:
+                alone |= self._still_deleted(each)
             self.deletions = [deletions(alone.values())]
             self._deletions_size = len(alone)
 
-    def _still_deleted(self, noted: Iterable[Deletions]) -> dict[str, Row]:
+    def _still_deleted(self, noted: Deletions) -> dict[str, Row]:
         """Those of these tombstones that are all that their leaves hold."""
-        rows = _unchanged(noted, self.leaves)
+        rows = _unchanged(noted, list(map(self.leaves.get, noted.rows)))
         if self.siblings.keys().isdisjoint(rows.keys()):
             return rows
         return {key: row for key, row in rows.items() if key not in self.siblings}
@@ -265,7 +268,10 @@ class Store:
         size = sum(len(each.rows) for each in ripe)
         self.deletions = waiting
         self._deletions_size -= size
-        gone = self._still_deleted(ripe)
+        gone: dict[str, Row] = {}
+        for rows in map(self._still_deleted, ripe):
+            self.collected.update(rows)
+            gone |= rows
         if not gone:
             return []
         self._take_out(gone)
@@ -275,7 +281,6 @@ class Store:
         return ripe
 
     def _take_out(self, gone: dict[str, Row]) -> None:
-        self.collected.update(gone)
         self.tombstones -= len(gone)
         self.leaves = without(self.leaves, gone)
         self.index.remove(gone.keys())
@@ -285,32 +290,30 @@ class Store:
 
     def _forget_collected(self) -> None:
         collections = self._collections
-        oldest: list[Deletions] = []
         while collections and self._collections_size - len(collections[0].rows) >= COLLECTED_LIMIT:
-            oldest.append(collections.popleft())
-            self._collections_size -= len(oldest[-1].rows)
-        if gone := _unchanged(oldest, self.collected):
-            self.collected = without(self.collected, gone)
-            self.history.forget(gone)
-            self._dots.begin_anew()
+            oldest = collections.popleft()
+            self._collections_size -= len(oldest.rows)
+            if gone := _unchanged(oldest, self.collected.get_all(oldest.rows)):
+                self.collected.discard(gone.keys())
+                self.history.forget(gone.keys())
+                self._dots.begin_anew()
 
-    def _restore(self, keys: Collection[str]) -> Sequence[str]:
+    def _restore(self, keys: set[str]) -> Sequence[str]:
         """Take collected tombstones back, as somebody writes to their leaves; the prefixes that became interior."""
-        rows = {key: self.collected.pop(key) for key in keys}
+        rows = {key: self.collected[key] for key in keys}
+        self.collected.discard(keys)
         self.leaves.update(rows)
         self.tombstones += len(rows)
         self._note_deletions(deletions(rows.values()))
         return self.index.add(keys, parents_of(keys))
 
 
-def _unchanged(noted: Iterable[Deletions], among: dict[str, Row]) -> dict[str, Row]:
-    """Those of these tombstones that their leaves still have."""
-    rows: dict[str, Row] = {}
-    for each in noted:
-        rows.update(each.rows)
-    if rows.items() <= among.items():
-        return rows
-    return {key: row for key, row in rows.items() if among.get(key) == row}
+def _unchanged(noted: Deletions, held: Sequence[Row | None]) -> dict[str, Row]:
+    """Those of these tombstones that their leaves, which hold this, still have."""
+    rows = list(noted.rows.values())
+    if rows == held:
+        return noted.rows
+    return {row.key: row for row, now in zip(rows, held, strict=True) if row == now}
 
 
 def has_value(rows: Iterable[Row]) -> bool:

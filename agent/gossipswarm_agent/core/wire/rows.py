@@ -32,6 +32,9 @@ MASK: Final = (1 << 64) - 1
 """The hash of a set of rows is the sum of theirs, cut to 64 bits: order does not matter, and subtraction takes one out."""
 NO_CONTEXT: Final[dict[str, int]] = {}
 """Shared, never changed."""
+_RECENT_ROWS: Final = 8192
+_RECENT_BYTES: Final = 2 << 20
+"""Rows, and bytes of their values, after which interning begins anew."""
 
 
 @lru_cache(1 << 16)
@@ -102,6 +105,25 @@ dot_of: Final[Callable[[Row], Dot]] = attrgetter("origin", "sequence")
 """``Row.dot``, without a call of Python's for each row."""
 
 
+class _RecentRows:
+    """One object for equal rows. Each region gets a write in a batch of its own relay, and a process may host all regions."""
+
+    def __init__(self) -> None:
+        self._by_hash: dict[int, Row] = {}
+        self._bytes = 0
+
+    def intern(self, rows: list[Row], value_bytes: int) -> list[Row]:
+        """Rows equal to these: earlier ones, where there are any."""
+        known = list(map(self._by_hash.setdefault, map(attrgetter("hash"), rows), rows))
+        self._bytes += value_bytes
+        if len(self._by_hash) > _RECENT_ROWS or self._bytes > _RECENT_BYTES:
+            self._by_hash, self._bytes = {}, 0
+        return known if known == rows else rows
+
+
+_recent: Final = _RecentRows()
+
+
 class _Derived(Generic[_Cell]):
     """``functools.cached_property`` without the lock that it has before Python 3.12, which costs more than a small batch's columns."""
 
@@ -146,7 +168,7 @@ class Batch(msgspec.Struct, array_like=True, tag=1, frozen=True, dict=True):
         deleted = frozenset(self.deleted)
         checksums = map(crc32, map(str.encode, keys))
         hashed = zip(checksums, map(salt_of, origins), sequences, strict=True)
-        return list(
+        rows = list(
             map(
                 Row,
                 keys,
@@ -164,6 +186,7 @@ class Batch(msgspec.Struct, array_like=True, tag=1, frozen=True, dict=True):
                 else repeat(None, count),
             )
         )
+        return _recent.intern(rows, sum(map(len, self.values)))
 
     @_Derived
     def last(self) -> dict[str, int]:
