@@ -27,7 +27,8 @@ def operations(arguments: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
     return some | iterating | others
 
 
-RULES = st.recursive(VARIABLES | st.sampled_from([True, 1, "a"]), operations, max_leaves=12)
+# The only text is one that sem_ver takes as its comparison: rules with another are refused.
+RULES = st.recursive(VARIABLES | st.sampled_from([True, 1, "="]), operations, max_leaves=12)
 
 
 @given(rule=RULES)
