@@ -530,7 +530,7 @@ spec:
                           messageExpression: "'is \"%s\", but must be a decimal from 0 to 1, such as 0.95'.format([self])"
                     antiEntropy:
                       type: string
-                      description: "Whether agents compare their whole state by hash tree from time to time. Default: Enabled."
+                      description: "Whether agents compare their whole state by checksums from time to time. Default: Enabled."
                       enum: [Enabled, Disabled]
                     antiEntropyInterval:
                       type: string

@@ -235,7 +235,7 @@ spec:
                   is set here is kept so; what is absent may be changed live by gossipctl gossip config.
                 properties:
                   antiEntropy:
-                    description: 'Whether agents compare their whole state by hash tree from time to time.
+                    description: 'Whether agents compare their whole state by checksums from time to time.
                       Default: Enabled.'
                     enum:
                     - Enabled

@@ -6,6 +6,8 @@ import pytest
 
 from gossipswarm_agent.core.events import Compare
 from gossipswarm_agent.core.store import store
+from gossipswarm_agent.core.wire.messages import Inventory
+from gossipswarm_simulator.network import Link
 from gossipswarm_simulator.world import World
 from support.core.invariants import accounted, convergent, remembered
 from support.core.swarms import (
@@ -108,12 +110,59 @@ def test_no_resurrection_when_the_peer_that_was_asked_dies(
     world, backup = collected
     received = traffic(world)
     restore(world, OLD, backup)
-    world.run_until(lambda: received["TreeRequest"] > 0, 10.0)
+    world.run_until(lambda: received["Hashes"] > 0, 10.0)
     for name in list(world.agents)[:-2]:
         if name != OLD:
             world.crash(name)
     assert node(world, OLD).read("doomed") is not None
     world.run_until(lambda: node(world, OLD).read("doomed") is None, 10.0)
+
+
+def lose(world: World, name: str, *keys: str) -> None:
+    """Damage that no version vector knows of."""
+    rows = node(world, name).state._store
+    for key in keys:
+        rows.remove(key, [row.dot for row in rows.rows(key)])
+
+
+def test_comparison_repairs_both_sides_in_parts() -> None:
+    world, keys = small_world(1, anti_entropy=False), [f"large.{number}" for number in range(3)]
+    for key in keys:
+        world.write(f"{EAST}-1", key, "x" * 200_000)
+    world.write(f"{EAST}-1", "small", {"lost": 1, "kept": 2})
+    world.run(2.0)
+    lose(world, OLD, *keys)
+    lose(world, f"{WEST}-1", "small.lost")
+    received = traffic(world)
+    world.feed(world.agents[OLD], Compare(10_000, f"{WEST}-1"))
+    world.run_until(lambda: 10_000 in world.replies, 2.0)
+    report = world.replies[10_000].result
+    assert (report.rows_received, report.rows_sent, received["Delta"]) == (3, 1, 3)
+    world.run_until(world.converged, 1.0)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_damage_is_repaired_on_schedule_under_loss(seed: int) -> None:
+    world = small_world(seed, anti_entropy_interval=500, link=Link(loss=0.1, reordering=0.2))
+    world.write(f"{EAST}-1", "app", dict.fromkeys(world.agents, 1))
+    world.run(5.0)
+    for name in world.agents:
+        lose(world, name, f"app.{name}")
+    world.run_until(world.converged, 120.0)
+    assert all(values(world, f"app.{name}") == {1} for name in world.agents)
+
+
+def test_no_resurrection_by_comparing_with_an_old_disk(
+    collected: tuple[World, list[bytes]],
+) -> None:
+    world, backup = collected
+    restore(world, OLD, backup)
+    old, received = node(world, OLD).state, traffic(world)
+    offer = Inventory(OLD, 0, [], old.inventory(range(256)), old.vector.seen)
+    world.hand_over(world.agents["eu-central-1"], offer)
+    world.run(1.0)
+    assert not received["Pull"]
+    assert node(world, "eu-central-1").read("doomed") is None
 
 
 def test_comparison_ordered_at_every_agent_at_once_is_answered(

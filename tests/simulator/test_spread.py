@@ -354,4 +354,4 @@ def test_equal_agents_compare_without_an_answer() -> None:
     seconds_to_all(world)
     received = traffic(world)
     world.run(2.0)
-    assert received["TreeRequest"] > 0 == received["TreeReply"]
+    assert received["Hashes"] > 0 == received["Inventory"]

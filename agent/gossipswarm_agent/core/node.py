@@ -63,7 +63,7 @@ SUSPENDED_SECONDS: Final = 5.0
 """An agent that comes so late to what was due has missed what happened meanwhile: it catches up before it calls itself ready."""
 _REPLICATION: Final = (
     Batch, wire.Digest, wire.Vector, wire.Delta, wire.Pull,
-    wire.TreeRequest, wire.TreeReply,
+    wire.Hashes, wire.Inventory,
 )  # fmt: skip
 _EVERYDAY: Final = frozenset((wire.Ping, wire.Ack, wire.Heartbeat))
 """Messages that idle agents exchange all the time; they concern nobody but membership and regions."""
@@ -355,8 +355,8 @@ class Node:
             wire.HoldRequest: lambda m, member: self.holders.handle_request(m, member.address),
             wire.HoldReply: lambda m, _: self.holders.handle_reply(m),
             wire.Stable: lambda m, _: self.stability.handle(m),
-            wire.TreeRequest: lambda m, member: comparison.handle_request(m, member.address),
-            wire.TreeReply: lambda m, member: comparison.handle_reply(m, member.address),
+            wire.Hashes: lambda m, member: comparison.handle_hashes(m, member.address),
+            wire.Inventory: lambda m, member: comparison.handle_inventory(m, member.address),
         }
 
     def _hashes(self) -> tuple[int | None, int]:

@@ -40,7 +40,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     convergence_threshold: Annotated[
         Share, Meta(description="share of agents that counts as converged")
     ] = 0.95
-    anti_entropy: Annotated[bool, Meta(description="periodic full comparison by hash tree")] = True
+    anti_entropy: Annotated[bool, Meta(description="periodic full comparison by checksums")] = True
     anti_entropy_interval: Annotated[
         int, Meta(ge=100, le=3_600_000, description="ms between full comparisons")
     ] = 10_000

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.core.store import store
 from gossipswarm_agent.core.store.state import State
-from gossipswarm_agent.core.wire.rows import Batch
+from gossipswarm_agent.core.wire.rows import Batch, id_of
 from support.core.replicas import (
     START_MS,
     at,
@@ -174,20 +174,8 @@ def test_no_resurrection_by_a_restored_old_replica(monkeypatch: pytest.MonkeyPat
     exchange(one, revived)
     revived.collect(floor_of(one, two))
     buckets = differing(one, revived)
-    assert revived.reconcile(buckets, one.vector.seen, held(one, buckets)) == ["k"]
+    assert revived.drop({*revived.inventory(buckets)} - {*one.inventory(buckets)}) == ["k"]
     assert facts(one) == facts(revived)
-
-
-def test_comparison_repairs_damage() -> None:
-    one, two = new_state("one"), new_state("two")
-    for number in range(20):
-        two.apply(put(one, f"k{number}", number))
-    two._store.remove("k7", [("one/1", 8)])
-    buckets = differing(one, two)
-    assert len(buckets) == 1
-    adopted = [two.adopt(batch) for batch in sent(one, buckets)]
-    assert [applied.changed for applied in adopted] == [("k7",)]
-    assert facts(one) == facts(two)
 
 
 def test_no_resurrection_by_comparison() -> None:
@@ -197,8 +185,9 @@ def test_no_resurrection_by_comparison() -> None:
         two.apply(batch)
     two.collect(floor_of(one, two))
     before = facts(two)
-    for batch in (superseded, deleted, *sent(one, range(256))):
-        assert two.adopt(batch).changed == ()
+    assert not any(map(two.lacks, one.inventory(range(256))))
+    for batch in (superseded, deleted):
+        assert two.recover(batch, [*map(id_of, batch.rows)]).batch is None
     assert facts(two) == before
 
 
@@ -248,16 +237,6 @@ def test_collection_changes_nothing_that_can_be_read(
 def differing(one: State, other: State) -> list[int]:
     pairs = zip(one.bucket_hashes(), other.bucket_hashes(), strict=True)
     return [bucket for bucket, (a, b) in enumerate(pairs) if a != b]
-
-
-def sent(state: State, buckets: Any) -> list[Batch]:
-    return [received(batch) for batch in state.bucket_rows(buckets, 1000)]
-
-
-def held(state: State, buckets: list[int]) -> set[tuple[str, str, int]]:
-    return {
-        (row.key, row.origin, row.sequence) for batch in sent(state, buckets) for row in batch.rows
-    }
 
 
 def test_many_deletions_are_collected_at_once() -> None:

@@ -267,8 +267,7 @@ def test_edges_start_over_after_a_repair_at_their_agent():
     exchange(sound, damaged)
     stream = level_edge(damaged)
     # A peer has seen the same and no longer holds the row: so it is dropped here, without a new write.
-    held = {("l", "sound/1", 2)}
-    damaged.reconcile(range(256), sound.vector.seen, held)
+    damaged.drop([("k", "sound/1", 1, False)])
     assert damaged.read("k") is None
 
     send_round(stream.feed, [stream])

@@ -6,11 +6,13 @@ drops what the other no longer holds.
 
 On schedule an agent only tells a peer the hash of its whole state. Buckets are hashed once two agents that have
 seen the same writes differ in that.
+
+A comparison carries no values. It only chooses the writes that are pulled anew, and they come as any delta does.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
 import msgspec
@@ -20,14 +22,13 @@ from gossipswarm_agent.core.effects import Append, Reply, Rewrite
 from gossipswarm_agent.core.membership.membership import Membership
 from gossipswarm_agent.core.replication.rounds import Peers
 from gossipswarm_agent.core.store.state import State
-from gossipswarm_agent.core.wire.batch import open_batch
+from gossipswarm_agent.core.store.versions import without
+from gossipswarm_agent.core.wire.batch import ranges_of
 from gossipswarm_agent.core.wire.frames import Address
-from gossipswarm_agent.core.wire.messages import TreeReply, TreeRequest, encode
-from gossipswarm_agent.core.wire.rows import BUCKETS, Batch, Ranges, expand
+from gossipswarm_agent.core.wire.messages import Delta, Hashes, Inventory, Pull, encode
+from gossipswarm_agent.core.wire.rows import BUCKETS, Batch, Ranges, RowId
 
 TIMEOUT: Final = 10.0
-CHUNK: Final = 256 * 1024
-"""Bytes of batches taken out of the state at a time."""
 
 
 class Report(msgspec.Struct, frozen=True):
@@ -49,6 +50,11 @@ class _Sweep(msgspec.Struct):
     token: int | None
     stale: Ranges | None
     """Claims waiting for this comparison: we were behind a collected tombstone."""
+    inventory: Inventory | None = None
+    wanted: set[RowId] = set()
+    """Those of its rows that were lacking here..."""
+    pulled: Ranges = {}
+    """...and those of their writes that have not come yet."""
 
 
 class Comparison:
@@ -108,7 +114,7 @@ class Comparison:
         state = self._state
         for peer in self._peers.choose(1):
             self._ctx.count("comparisons")
-            root = TreeRequest(self._ctx.name, 0, [state.state_hash], state.vector.hash)
+            root = Hashes(self._ctx.name, 0, [state.state_hash], state.vector.hash)
             self._ctx.send([peer.address], root)
 
     # --- comparing --------------------------------------------------------------------------------
@@ -143,7 +149,7 @@ class Comparison:
         self._ctx.count("comparisons")
         self._ctx.send(
             [address],
-            TreeRequest(
+            Hashes(
                 self._ctx.name,
                 self._sweeps,
                 self._state.bucket_hashes(),
@@ -151,8 +157,8 @@ class Comparison:
             ),
         )
 
-    def handle_request(self, message: TreeRequest, address: Address) -> None:
-        """Answer with the rows of the buckets that differ; to a root that differs, with a comparison."""
+    def handle_hashes(self, message: Hashes, address: Address) -> None:
+        """Answer with the inventory of the buckets that differ; to a root that differs, with a comparison."""
         if self._sweep is not None and self._sweep.stale is not None:
             return  # what we hold is about to be corrected; it must not correct anybody
         if message.vector is not None and message.vector != self._state.vector.hash:
@@ -163,85 +169,75 @@ class Comparison:
             return
         own = self._state.bucket_hashes()
         differing = [bucket for bucket, value in enumerate(message.hashes) if value != own[bucket]]
-        rows = self._state.bucket_rows(differing, CHUNK)
-        self._send(address, message.sweep, differing, rows, answer=True)
+        rows, seen = self._state.inventory(differing), self._state.vector.seen
+        self._ctx.send([address], Inventory(self._ctx.name, message.sweep, differing, rows, seen))
 
-    def _send(
-        self,
-        address: Address,
-        sweep: int,
-        buckets: list[int],
-        rows: Iterable[Batch],
-        *,
-        answer: bool,
-    ) -> None:
-        name, seen = self._ctx.name, self._state.vector.seen
-        batches = [encode(batch) for batch in rows]
-        reply = TreeReply(name, sweep, buckets, batches, seen, answer)
-        self._ctx.send([address], reply)
-
-    def handle_reply(self, message: TreeReply, address: Address) -> None:
-        """Take what we lack, drop what is gone, send what the peer lacks."""
+    def handle_inventory(self, message: Inventory, address: Address) -> None:
+        """Pull the rows that are lacking here."""
+        if not message.sweep and self._sweep is None:
+            self._sweep = _Sweep(0, message.sender, self._ctx.now.mono, None, None)
         sweep = self._sweep
-        asked = sweep is not None and sweep.number == message.sweep and sweep.peer == message.sender
-        if message.answer and not asked:
+        if sweep is None or (sweep.number, sweep.peer) != (message.sweep, message.sender):
             return
-        received, held = self._adopt(message)
+        sweep.inventory = message
+        if self._trusts(message):
+            sweep.wanted = set(filter(self._state.lacks, message.rows))
+        dots = sorted({row[1:3] for row in sweep.wanted})
+        sweep.pulled = ranges_of((*dot, 1, 1) for dot in dots)
+        if sweep.pulled:
+            self._ctx.send([address], Pull(self._ctx.name, sweep.pulled))
+        else:
+            self._finish(sweep, message, address)
+
+    def _trusts(self, inventory: Inventory) -> bool:
+        """Who is behind a tombstone that was collected here may still hold what it deleted."""
+        return not self._state.collected_beyond(inventory.seen)
+
+    def note_delta(self, delta: Delta, batches: Sequence[Batch], address: Address) -> None:
+        """These batches of a delta were applied, which leaves out rows whose writes had been seen."""
+        sweep = self._sweep
+        if sweep is None or sweep.inventory is None or sweep.peer != delta.sender:
+            return
+        wanted = sweep.wanted if self._trusts(sweep.inventory) else ()
+        for batch in batches:
+            applied = self._state.recover(batch, wanted)
+            if applied.batch is not None:
+                self._changed(applied.changed)
+                self._ctx.effects.append(Append(encode(applied.batch)))
+            sweep.pulled = without(sweep.pulled, ranges_of(sorted(batch.runs)))
+        sweep.pulled = without(sweep.pulled, delta.claims)
+        if not sweep.pulled:
+            self._finish(sweep, sweep.inventory, address)
+
+    def _finish(self, sweep: _Sweep, theirs: Inventory, address: Address) -> None:
+        """All that the peer holds is here. Of the rest, drop what is gone and offer what it lacks."""
+        self._sweep = None
+        if not sweep.number:
+            return
+        state = self._state
+        extra = set(state.inventory(theirs.buckets)).difference(theirs.rows)
         dropped: list[str] = []
-        if asked and sweep is not None and sweep.stale is not None:
-            dropped = self._state.reconcile(message.buckets, message.seen, held)
+        if sweep.stale is not None:
+            gone = {row for row in extra if row[2] <= theirs.seen.get(row[1], 0)}
+            extra -= gone
+            dropped = state.drop(sorted(gone))
             self._changed(dropped)
             if dropped:
-                self._state.claim(sweep.stale)
+                state.claim(sweep.stale)
                 self._ctx.effects.append(Rewrite())  # the journal still has what is gone
             else:
                 self._claim(sweep.stale)
-        sent = 0
-        if message.answer and message.buckets:
-            sent = self._answer(message, held, address)
-        if asked and sweep is not None:
-            self._sweep = None
-            if sweep.token is not None:
-                report = Report(
-                    peer=message.sender,
-                    buckets_compared=BUCKETS,
-                    buckets_different=len(message.buckets),
-                    rows_received=received,
-                    rows_sent=sent,
-                    dropped=len(dropped),
-                    duration_ms=(self._ctx.now.mono - sweep.started) * 1000,
-                )
-                self._ctx.effects.append(Reply(sweep.token, report))
-
-    def _adopt(self, message: TreeReply) -> tuple[int, set[tuple[str, str, int]]]:
-        """Rows received that were new here, and all that the peer holds."""
-        received = 0
-        held: set[tuple[str, str, int]] = set()
-        # Who is behind a tombstone that was collected here may still hold what it deleted.
-        trusted = not self._state.collected_beyond(message.seen)
-        for body in message.batches:
-            batch = open_batch(body)
-            if batch is None:
-                self._ctx.count("dropped_invalid")
-                continue
-            held.update(_rows(batch))
-            if trusted:
-                applied = self._state.adopt(batch)
-                received += applied.rows
-                self._changed(applied.changed)
-                if applied.batch is not None:
-                    self._ctx.effects.append(Append(encode(applied.batch)))
-        return received, held
-
-    def _answer(self, message: TreeReply, held: set[tuple[str, str, int]], address: Address) -> int:
-        """Our side of the differing buckets, once; number of rows the peer did not name."""
-        rows = list(self._state.bucket_rows(message.buckets, CHUNK))
-        sent = sum(row not in held for batch in rows for row in _rows(batch))
-        if sent:
-            self._send(address, message.sweep, message.buckets, rows, answer=False)
-        return sent
-
-
-def _rows(batch: Batch) -> Iterator[tuple[str, str, int]]:
-    """Key, origin and sequence of each row."""
-    return zip(batch.keys, *expand(batch.runs), strict=True)
+        if extra:
+            offer = Inventory(self._ctx.name, 0, [], sorted(extra), state.vector.seen)
+            self._ctx.send([address], offer)
+        if sweep.token is not None:
+            report = Report(
+                peer=sweep.peer,
+                buckets_compared=BUCKETS,
+                buckets_different=len(theirs.buckets),
+                rows_received=len(sweep.wanted),
+                rows_sent=len(extra),
+                dropped=len(dropped),
+                duration_ms=(self._ctx.now.mono - sweep.started) * 1000,
+            )
+            self._ctx.effects.append(Reply(sweep.token, report))

@@ -333,14 +333,18 @@ class Sync:
 
     def handle_delta(self, message: Delta, address: Address) -> list[Batch]:
         """Apply what we lacked; the rows that were fresh."""
+        batches: list[Batch] = []
         fresh: list[Batch] = []
         for body in message.batches:
-            batch = self._opened(body)
+            batch = open_batch(body)
             if batch is None:
+                self._ctx.count("dropped_invalid")
                 continue
+            batches.append(batch)
             absorbed = self._absorb(batch, None, batch.sender, Frame(body))
             if absorbed is not None:
                 fresh.append(absorbed)
+        self.comparison.note_delta(message, batches, address)
         if message.collected:
             self.comparison.begin(message.sender, address, None, message.claims)
         else:
@@ -349,12 +353,6 @@ class Sync:
         if fresh:
             self._ctx.count("rows_repaired", sum(len(batch.keys) for batch in fresh))
         return fresh
-
-    def _opened(self, body: bytes) -> Batch | None:
-        batch = open_batch(body)
-        if batch is None:
-            self._ctx.count("dropped_invalid")
-        return batch
 
     def _claim(self, claims: Ranges) -> None:
         """Count dots as seen that need no row, and journal that like rows."""

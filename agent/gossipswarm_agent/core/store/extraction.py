@@ -1,8 +1,8 @@
-"""Taking rows out for others: by dot for repair, by bucket for comparison, all of them for a snapshot."""
+"""Taking rows out for others: by dot for repair, all of them for a snapshot."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final
 
@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from gossipswarm_agent.core.store.history import age_of
 from gossipswarm_agent.core.store.store import Store
 from gossipswarm_agent.core.store.versions import VersionVector
-from gossipswarm_agent.core.wire.batch import pack, ranges_of
+from gossipswarm_agent.core.wire.batch import pack
 from gossipswarm_agent.core.wire.messages import Delta, encode
-from gossipswarm_agent.core.wire.rows import Ranges, Row, bucket_of, dot_of
+from gossipswarm_agent.core.wire.rows import Ranges, Row, dot_of
 
 SNAPSHOT_BYTES: Final = 256 << 10
 """Of one record of a snapshot, about."""
@@ -40,17 +40,6 @@ def in_parts(bodies: Iterable[bytes], rest: Delta) -> Iterator[Delta]:
             yield Delta(rest.sender, previous)
         previous = [body]
     yield replace(rest, batches=previous)
-
-
-def dots_in_buckets(store: Store, buckets: Collection[int]) -> Ranges:
-    """The writes that current rows of these buckets come from."""
-    wanted = frozenset(buckets)
-    if not wanted:
-        return {}  # as a rule: equal agents compare often, and this is a look at every leaf
-    dots = sorted(
-        {row.dot for key in store.leaves if bucket_of(key) in wanted for row in store.rows(key)}
-    )
-    return ranges_of((origin, sequence, 1, 1) for origin, sequence in dots)
 
 
 def encoded_parts(rows: Iterable[Row], limit_bytes: int) -> Iterator[bytes]:

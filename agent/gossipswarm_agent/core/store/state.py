@@ -11,7 +11,7 @@ This is the facade that the node works with. Below it:
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, islice
 
 from gossipswarm_agent.core.clock import HybridClock
@@ -23,7 +23,6 @@ from gossipswarm_agent.core.store.change_feed import ChangeFeed
 from gossipswarm_agent.core.store.conflicts import Conflict, Conflicts
 from gossipswarm_agent.core.store.epochs import issue_again
 from gossipswarm_agent.core.store.extraction import (
-    dots_in_buckets,
     encoded_parts,
     in_parts,
     snapshot_batches,
@@ -38,8 +37,6 @@ from gossipswarm_agent.core.store.tombstones import Tombstones
 from gossipswarm_agent.core.store.versions import VersionVector
 from gossipswarm_agent.core.wire.batch import (
     from_rows,
-    merge,
-    pack,
     take,
 )
 from gossipswarm_agent.core.wire.messages import (
@@ -51,7 +48,7 @@ from gossipswarm_agent.core.wire.messages import (
     decode,
     encode,
 )
-from gossipswarm_agent.core.wire.rows import MASK, Batch, Ranges, bucket_of, dot_of
+from gossipswarm_agent.core.wire.rows import MASK, Batch, Ranges, RowId, bucket_of, id_of
 
 
 class State:
@@ -126,30 +123,21 @@ class State:
         """Count dots as seen of which no row is needed any more; the part that was new."""
         return self.vector.merge(ranges)
 
-    def adopt(self, batch: Batch) -> Applied:
-        """Like ``apply``, and also join rows in that a peer holds and this agent lacks although it has seen
-        their dots.
+    def lacks(self, row: RowId) -> bool:
+        """Whether a row that a peer holds is new here, or was lost by damage.
 
-        For a comparison with a peer that is not behind: what was lost here by damage comes back. What is
-        superseded here stays so, and so does a tombstone that was collected, unless the leaf is in use again.
+        What is superseded here is not lacking, nor is a tombstone that was collected, unless the leaf is in use again.
         """
-        missing = [
-            row
-            for row in batch.rows
-            if self.vector.covers(row.origin, row.sequence) and self._store.lacks(row)
-        ]
-        applied = self.apply(batch)
-        if not missing:
-            return applied
+        return not self.vector.covers(*row[1:3]) or self._store.lacks(row)
+
+    def recover(self, batch: Batch, wanted: Collection[RowId]) -> Applied:
+        """Join those rows of an applied batch in that are wanted and still lacking: their dots had been seen before."""
+        lost = [row for row in batch.rows if id_of(row) in wanted and self._store.lacks(id_of(row))]
+        if not lost:
+            return Applied()
         self.feed.mended += 1
-        found = from_rows(sorted(missing, key=dot_of), batch.sender)
-        changed, conflicts = self._insert(found)
-        new = [found] if applied.batch is None else [applied.batch, found]
-        return Applied(
-            merge(new, batch.sender),
-            tuple(dict.fromkeys((*applied.changed, *changed))),
-            [*applied.conflicts, *conflicts],
-        )
+        found = from_rows(lost, batch.sender)
+        return Applied(found, *self._insert(found))
 
     # --- conflicts --------------------------------------------------------------------------------
 
@@ -194,41 +182,24 @@ class State:
         """Hash of the current rows of each of 256 buckets, by key."""
         return self._store.bucket_hashes()
 
-    def bucket_rows(self, buckets: Collection[int], limit_bytes: int) -> Iterator[Batch]:
-        """The rows of these buckets, and of the writes they belong to, in batches of about ``limit_bytes``."""
-        # Whole writes, also where one has leaves in other buckets: the receiver may not know them yet.
-        dots = dots_in_buckets(self._store, buckets)
-        return pack(self.feed.rows(self.vector.known(dots)), limit_bytes)
-
-    def reconcile(
-        self,
-        buckets: Collection[int],
-        peer_seen: dict[str, int],
-        held_by_peer: set[tuple[str, str, int]],
-    ) -> list[str]:
-        """Drop what is gone elsewhere: rows of these buckets that the peer has seen and does not hold.
-
-        The peer's own rows must have been applied before. Returns the leaves that changed.
-        """
+    def inventory(self, buckets: Collection[int]) -> list[RowId]:
+        """The current rows of these buckets."""
+        if not buckets:
+            return []  # without a look at every leaf
         wanted = frozenset(buckets)
-        changed: list[str] = []
-        if not wanted:
-            return changed
-        for key in [key for key in self._store.leaves if bucket_of(key) in wanted]:
-            gone = {
-                row.dot
-                for row in self._store.rows(key)
-                if row.sequence <= peer_seen.get(row.origin, 0)
-                and (key, row.origin, row.sequence) not in held_by_peer
-            }
-            if gone:
-                self._store.remove(key, gone)
-                if not self._store.rows(key):
-                    self._store.history.forget({key})  # as the others have
-                self._tombstones.note(gone)
-                changed.append(key)
+        return [id_of(row) for row in self._store.all_rows() if bucket_of(row.key) in wanted]
+
+    def drop(self, rows: Iterable[RowId]) -> list[str]:
+        """Take out rows that are gone elsewhere, by deletions that nobody remembers; the leaves that changed."""
+        changed: dict[str, None] = {}
+        for key, origin, sequence, _ in rows:
+            self._store.remove(key, [(origin, sequence)])
+            if not self._store.rows(key):
+                self._store.history.forget({key})  # as the others have
+            self._tombstones.note([(origin, sequence)])
+            changed[key] = None
         self.feed.mended += bool(changed)
-        return changed
+        return list(changed)
 
     # --- tombstones -------------------------------------------------------------------------------
 

@@ -10,7 +10,7 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 from msgspec import Meta
 
-from gossipswarm_agent.core.wire.rows import Batch, Ranges
+from gossipswarm_agent.core.wire.rows import Batch, Ranges, RowId
 
 
 class Wire(msgspec.Struct, array_like=True, frozen=True, gc=False):
@@ -212,7 +212,7 @@ class Stable(Wire, tag=17, frozen=True):
     seen: dict[str, int]
 
 
-class TreeRequest(Wire, tag=19, frozen=True):
+class Hashes(Wire, tag=19, frozen=True):
     """Full comparison: bucket hashes of the whole state; ``sweep`` identifies the comparison."""
 
     sender: str
@@ -223,17 +223,16 @@ class TreeRequest(Wire, tag=19, frozen=True):
     """Hash of the sender's vector: compare only if the receiver's is the same. None: compare in any case."""
 
 
-class TreeReply(Wire, tag=20, frozen=True):
-    """Buckets that differ and the rows the sender has in them, as encoded batches."""
+class Inventory(Wire, tag=27, frozen=True):
+    """Buckets that differ, and which rows the sender has in them. The receiver pulls those that it lacks."""
 
     sender: str
     sweep: int
+    """Of the ``Hashes`` that it answers; 0 = it answers an inventory, with the rows that this did not have."""
     buckets: list[int]
-    batches: list[bytes]
+    rows: list[RowId]
     seen: dict[str, int]
     """The sender's vector: a row the receiver holds in these buckets, that is covered and absent, is gone."""
-    answer: bool = True
-    """Send me yours of these buckets."""
 
 
 class HoldRequest(Wire, tag=25, frozen=True):
@@ -255,8 +254,8 @@ class HoldReply(Wire, tag=26, frozen=True):
 
 Message: TypeAlias = (
     Batch | Ping | Ack | PingRequest | Nack | Members | Join | Digest | Vector | Delta
-    | Pull | Receipt | ReceiptRequest | Heartbeat | LinkState | Stable | TreeRequest
-    | TreeReply | Losses | Seen | Identity | HoldRequest | HoldReply
+    | Pull | Receipt | ReceiptRequest | Heartbeat | LinkState | Stable | Hashes
+    | Inventory | Losses | Seen | Identity | HoldRequest | HoldReply
 )  # fmt: skip
 
 _encoder = msgspec.msgpack.Encoder()

@@ -23,6 +23,8 @@ Run: TypeAlias = tuple[str, int, int, int]
 """(origin, first sequence, dots, rows per dot)"""
 Dot: TypeAlias = tuple[str, int]
 """Origin and sequence: which write."""
+RowId: TypeAlias = tuple[str, str, int, bool]
+"""Key, origin, sequence, and whether it is a deletion: a row without its value."""
 
 _Cell = TypeVar("_Cell")
 
@@ -103,6 +105,7 @@ class Row(msgspec.Struct, frozen=True, gc=False):
 
 dot_of: Final[Callable[[Row], Dot]] = attrgetter("origin", "sequence")
 """``Row.dot``, without a call of Python's for each row."""
+id_of: Final[Callable[[Row], RowId]] = attrgetter("key", "origin", "sequence", "deleted")
 
 
 class _RecentRows:

@@ -120,7 +120,7 @@ COMMANDS = {
     "anti-entropy": Command(
         _anti_entropy,
         _entropy_arguments,
-        """Have agents compare everything they hold with a peer, by hash tree, and repair what differs. It runs
+        """Have agents compare everything they hold with a peer, by checksums, and repair what differs. It runs
         by itself at an interval; this is for now. Reports what each agent found.""",
         ("gossip anti-entropy --immediate", "gossip anti-entropy --force --all-agents"),
     ),
