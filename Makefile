@@ -15,7 +15,7 @@ DOCKER_BUILD ?= docker build
 # Hundreds of processes are started from here: each would compile all modules anew.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup demo demo-down test test-fast lint fmt bench fuzz docs manifests images kind-demo kind-demo-down e2e e2e-smoke lock clean
+.PHONY: help setup demo demo-down test test-fast lint fmt bench fuzz explore docs manifests images kind-demo kind-demo-down e2e e2e-smoke lock clean
 
 help: ## Show this help
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -58,6 +58,9 @@ bench: $(STAMP) ## Run every benchmark; figures go to docs/results/
 
 fuzz: $(STAMP) ## Try random faults and damaged inputs for SECONDS_OF_FUZZ (60); prints failing seeds
 	@PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python tests/fuzz.py --seconds $(SECONDS_OF_FUZZ)
+
+explore: $(STAMP) ## The property tests with new random examples, and more of them
+	@PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/pytest $(PYTEST) -m hypothesis --hypothesis-profile explore
 
 docs: $(STAMP) ## Write the reference pages from the program
 	@$(BIN)/python docs/generate.py

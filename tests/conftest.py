@@ -25,7 +25,12 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # How long an example takes says more of the machine than of the code.
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("untimed")
+# The same tree gives the same verdict; `make explore` is for new examples.
+settings.register_profile("repeatable", settings.get_profile("untimed"), derandomize=True)
+settings.register_profile(
+    "explore", settings.get_profile("untimed"), derandomize=False, max_examples=1000
+)
+settings.load_profile("repeatable")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
