@@ -238,7 +238,7 @@ class Keyring:
         return shared.get(sealed)
 
     def share(self, frame: Frame) -> None:
-        """Spare the other agents of this process the opening of a frame that was just opened here."""
+        """Spare the other agents of this process the opening of a frame that was just opened or sealed here."""
         assert frame.sealed is not None
         shared = self._opened.get(frame.sealed[9:13])
         if shared is not None and shared.has_neighbours:

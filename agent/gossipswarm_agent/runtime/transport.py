@@ -92,6 +92,8 @@ class Transport:
         sealed = frame.sealed
         if sealed is None:
             sealed = self._seal(frame)
+            if frame.message is not None and len(frame.body) > self._limit:
+                self.keyring.share(frame)  # decoding a large write again would stall the process
         data = bytes((min(effect.hop, _LARGEST_HOP), effect.tree)) + sealed
         targets = effect.targets
         if self.drops.outbound:

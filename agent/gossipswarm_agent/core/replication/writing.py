@@ -115,6 +115,7 @@ class LocalWrites:
                 continue
             batch = group.batch(self._ctx.name)
             frame = Frame(encode(batch))
+            frame.message = batch
             self._commits += 1
             commit = _Commit(self._commits, group, batch, frame, writes)
             if self._ctx.settings.durability == "memory":
