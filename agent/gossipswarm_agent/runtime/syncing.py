@@ -3,7 +3,7 @@
 A hundred agents of one process that each sync their own file cost 70 us of CPU a sync, thread switch included.
 Those that wait at the same time are served by one ``syncfs`` of their file system, which takes about as
 long as one of theirs. It also writes what other processes have dirty there, so it is given up for a while
-when it turns out slow; each file is then synced by itself.
+when it is slow twice in a row; each file is then synced by itself.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from gossipswarm_agent.runtime.files import sync, sync_file_system
 TOGETHER_FROM: Final = 4
 """Journals that wait at the same time, from which on they share a sync of the file system."""
 SLOW_SECONDS: Final = 0.1
-"""A sync of the file system that takes longer writes what is not ours..."""
+"""A sync of the file system that takes longer writes one large record of each journal, or what is not ours."""
 AVOID_SECONDS: Final = 30.0
-"""...and is not tried again for this long."""
+"""After two such in a row it is not tried again for this long."""
 
 _log = logging.getLogger(__name__)
 
@@ -57,6 +57,8 @@ class Syncer:
         self._waiting: deque[Request] = deque()
         self._is_running = False
         self._avoid_until: dict[int, float] = {}
+        self._took: dict[int, float] = {}
+        """Seconds of the last sync of each file system."""
 
     def sync(self, request: Request) -> None:
         """Serve a request with all others that wait when its turn comes."""
@@ -94,9 +96,10 @@ class Syncer:
             ):
                 seconds = time.monotonic() - began
                 self.together += 1
-                if seconds > SLOW_SECONDS:
+                if min(seconds, self._took.get(device, 0.0)) > SLOW_SECONDS:
                     self._avoid_until[device] = began + AVOID_SECONDS
                     _log.debug("syncing journals one by one", extra={"seconds": seconds})
+                self._took[device] = seconds
                 served += [(request, seconds, None) for request in requests]
             else:
                 self.alone += len(requests)

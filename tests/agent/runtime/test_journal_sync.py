@@ -56,11 +56,11 @@ async def test_concurrent_journals_share_a_sync(journals) -> None:
 async def test_slow_file_systems_are_synced_file_by_file(journals, monkeypatch) -> None:
     monkeypatch.setattr(syncing, "SLOW_SECONDS", 0.0)
     syncer = syncer_of(asyncio.get_running_loop())
+    monkeypatch.setattr(syncing, "TOGETHER_FROM", 1)
+    for _ in range(2):  # one slow sync may be of our own making
+        await write_all(journals[:1])
     await write_all(journals)
-    assert syncer.together == 1
-    alone = syncer.alone
-    await write_all(journals)
-    assert (syncer.together, syncer.alone) == (1, alone + len(journals))
+    assert (syncer.together, syncer.alone) == (2, len(journals))
 
 
 async def test_after_a_failed_sync_each_journal_syncs_alone(journals, monkeypatch) -> None:
