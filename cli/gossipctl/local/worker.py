@@ -27,10 +27,11 @@ ANSWER_SECONDS: Final = 110.0
 LINE_BYTES: Final = 64 << 20
 MEMORY: Final = {
     "PYTHONMALLOC": "malloc",
-    "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.mmap_threshold=131072",
+    "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1:glibc.malloc.mmap_threshold=131072:glibc.malloc.arena_max=1",
 }
 """Large pages, for which glibc asks the kernel and Python's own allocator does not. The memory of a hundred agents is so spread out that
-each visit to one of them would wait for page tables. Large blocks are mapped one by one, and so are given back when they are freed."""
+each visit to one of them would wait for page tables. Large blocks are mapped one by one, and so are given back when they are freed.
+One arena, or each thread that has written a snapshot keeps what that took."""
 TERMINATE_SECONDS: Final = 12.0
 """From being told to leave until SIGKILL; a worker allows its agents a little less."""
 
