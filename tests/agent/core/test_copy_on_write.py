@@ -27,6 +27,7 @@ def test_like_a_dict_and_updates_stay_untouched(steps: list[tuple[bool, set[str]
             mapping.discard(keys)
             model = {key: model[key] for key in model.keys() - keys}
         assert sorted(mapping.items()) == sorted(model.items())
+        assert sorted(mapping.all_values()) == sorted(model.values())
         assert mapping.get_all(KEYS) == list(map(model.get, KEYS))
         assert mapping.among(KEYS) == {key for key in KEYS if key in mapping} == model.keys()
     assert all(entries == before for entries, before in updates)

@@ -50,6 +50,10 @@ class CopyOnWrite(Mapping[str, _Value]):
     def __len__(self) -> int:
         return sum(map(len, self._shared), len(self._own))
 
+    def all_values(self) -> Iterator[_Value]:
+        """Like ``values``, without a lookup for each."""
+        return chain(self._own.values(), *(shared.values() for shared in self._shared))
+
     def among(self, keys: Collection[str]) -> set[str]:
         """Those of these keys that are there."""
         found: set[str] = set()

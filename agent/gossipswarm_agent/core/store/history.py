@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
+from itertools import chain
 from operator import attrgetter
 from typing import TypeAlias
 
@@ -114,7 +115,7 @@ class History:
 
     def __iter__(self) -> Iterator[Row]:
         """Every former row, in any order."""
-        return (row for rows in self._rows.values() for row in rows)
+        return chain.from_iterable(self._rows.all_values())
 
     def keys(self) -> AbstractSet[str]:
         """The leaves that have former rows, as of now."""

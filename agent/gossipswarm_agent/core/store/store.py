@@ -115,7 +115,7 @@ class Store:
 
     def remembered(self) -> list[Row]:
         """Every row there is: the current ones, the former ones, and tombstones that were collected."""
-        return [*self.all_rows(), *self.history, *self.collected.values()]
+        return [*self.all_rows(), *self.history, *self.collected.all_values()]
 
     def versions(self, key: str) -> list[Row]:
         """All rows of a leaf that there are, the latest last."""
@@ -159,15 +159,12 @@ class Store:
 
     def insert(self, batch: Batch) -> Outcome:
         """Join every row of the batch in."""
-        keys, siblings = batch.keys, self.siblings
+        keys = batch.keys
         risen: list[str] = []
-        if collected := self.collected.among(keys):
+        held = self._held(keys)
+        if not (held and all(held)) and (collected := self.collected.among(keys)):
             risen += self._restore(collected)
-        held: list[Held] = []
-        if not self.leaves.keys().isdisjoint(keys):
-            held += map(self.leaves.get, keys)
-            if siblings and not siblings.keys().isdisjoint(keys):
-                held = list(map(siblings.get, keys, held))
+            held = self._held(keys)
         joined = join(batch, held)
         self.leaves.update(joined.rows)
         self.hash += joined.hash
@@ -188,6 +185,13 @@ class Store:
         self._dots.note(batch)
         self._claims.note(batch)
         return outcome
+
+    def _held(self, keys: Sequence[str]) -> Sequence[Held]:
+        """What each of these leaves holds; empty where all are new."""
+        if self.leaves.keys().isdisjoint(keys):
+            return ()
+        held = map(self.leaves.get, keys)
+        return list(map(self.siblings.get, keys, held) if self.siblings else held)
 
     def _join(self, row: Row, outcome: Outcome) -> None:
         key, held = row.key, self.rows(row.key)
