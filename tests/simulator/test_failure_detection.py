@@ -6,6 +6,7 @@ import pytest
 
 from gossipswarm_agent.core.membership.members import DEAD
 from gossipswarm_agent.core.settings import Settings
+from gossipswarm_agent.core.wire.messages import Ping
 from gossipswarm_simulator.network import Link
 from gossipswarm_simulator.scaling import settled_world
 from gossipswarm_simulator.world import World
@@ -123,6 +124,13 @@ def test_agent_declared_dead_returns_in_a_higher_incarnation() -> None:
     world.run(5.0 - (world.now - 1.0))
     world.run_until(world.joined, 0.5)
     assert {each.membership.members[name].incarnation for each in others} == {before + 1}
+
+
+def test_negative_lag_is_refused() -> None:
+    """It put the timeout of the next probe into the distant past."""
+    world = small_world(1)
+    world.hand_over(world.agents[f"{EAST}-1"], Ping(f"{EAST}-2", 1, f"{EAST}-1", lag=-(1 << 63)))
+    assert count(world, "dropped_malformed") == 1
 
 
 def test_idle_agents_send_little_and_hardly_wake() -> None:

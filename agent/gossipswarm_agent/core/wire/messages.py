@@ -12,6 +12,9 @@ from msgspec import Meta
 
 from gossipswarm_agent.core.wire.rows import Batch, Ranges, RowId
 
+_Lag: TypeAlias = Annotated[int, Meta(ge=0)]
+"""Milliseconds that are added to timeouts."""
+
 
 class Wire(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """Base of all messages but batches."""
@@ -72,7 +75,7 @@ class Ping(Wire, tag=2, frozen=True):
     """Hash of the sender's version vector, so that idle agents need no digests; None = not said."""
     members: int = 0
     """Hash of the sender's member table."""
-    lag: int = 0
+    lag: _Lag = 0
     """Milliseconds by which the sender is late."""
 
 
@@ -81,7 +84,7 @@ class Ack(Wire, tag=3, frozen=True):
 
     sender: str
     number: int
-    lag: int = 0
+    lag: _Lag = 0
     wall: int = 0
     """The sender's own clock, milliseconds since the epoch; 0 = not said."""
 
@@ -185,7 +188,7 @@ class Heartbeat(Wire, tag=15, frozen=True):
 
     sender: str
     region: str
-    lag: int
+    lag: _Lag
     ages: dict[str, int]
     """Remote region to milliseconds since this relay last heard anything of it."""
     vector: int | None
