@@ -7,9 +7,11 @@ import pytest
 from gossipswarm_agent.core.events import Compare
 from gossipswarm_agent.core.store import store
 from gossipswarm_agent.core.wire.messages import Inventory
+from gossipswarm_agent.core.wire.rows import bucket_of
 from gossipswarm_simulator.network import Link
 from gossipswarm_simulator.world import World
 from support.core.invariants import accounted, convergent, remembered
+from support.core.replicas import new_state, put
 from support.core.swarms import (
     EAST,
     WEST,
@@ -118,11 +120,25 @@ def test_no_resurrection_when_the_peer_that_was_asked_dies(
     world.run_until(lambda: node(world, OLD).read("doomed") is None, 10.0)
 
 
+def test_old_disk_keeps_a_write_that_its_peer_has_not_seen(
+    collected: tuple[World, list[bytes]],
+) -> None:
+    world, backup = collected
+    received = traffic(world)
+    restore(world, OLD, backup)
+    world.run_until(lambda: received["Hashes"] > 0, 10.0)
+    near = next(key for key in map(str, range(9999)) if bucket_of(key) == bucket_of("doomed"))
+    world.hand_over(world.agents[OLD], put(new_state(f"{WEST}-1"), near, 1))
+    world.run_until(lambda: node(world, OLD).read("doomed") is None, 10.0)
+    assert node(world, OLD).read(near) is not None
+
+
 def lose(world: World, name: str, *keys: str) -> None:
     """Damage that no version vector knows of."""
     rows = node(world, name).state._store
     for key in keys:
         rows.remove(key, [row.dot for row in rows.rows(key)])
+    world.agents[name].disk.records = list(node(world, name).snapshot())
 
 
 def test_comparison_repairs_both_sides_in_parts() -> None:
@@ -139,6 +155,9 @@ def test_comparison_repairs_both_sides_in_parts() -> None:
     report = world.replies[10_000].result
     assert (report.rows_received, report.rows_sent, received["Delta"]) == (3, 1, 3)
     world.run_until(world.converged, 1.0)
+    world.crash(OLD)
+    world.start(OLD)
+    assert world.converged(), "what was repaired is in the journal"
 
 
 @pytest.mark.parametrize("seed", range(3))
