@@ -21,6 +21,8 @@ from gossipswarm_agent.core.wire.messages import Stable
 
 LOOK: Final = 0.5
 """Seconds between two looks, at first: the next asks about what one finds, when most have it."""
+SPREADING: Final = 5000
+"""Deletions for which the first look comes a second later."""
 LOOK_LIMIT: Final = 5.0
 """The same where deletions do not end."""
 AWAY: Final = 1.0
@@ -60,7 +62,8 @@ class Stability:
     def watch(self) -> None:
         """There may be deletions now."""
         if self._look_at == inf and self._state.tombstone_count:
-            self._look_at = self._ctx.now.mono + LOOK
+            # Whoever is asked about a large deletion that is still on its way fetches it a second time.
+            self._look_at = self._ctx.now.mono + LOOK + self._state.tombstone_count / SPREADING
             self._wait()
 
     def handle(self, message: Stable) -> None:
