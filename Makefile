@@ -4,6 +4,7 @@ PYTHON ?= python3
 VENV ?= .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
+TESTS ?= tests/agent/core tests/operator
 PYTEST := --quiet --numprocesses auto --dist loadfile --no-loadscope-reorder
 SECONDS_OF_FUZZ ?= 60
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml)
@@ -40,8 +41,8 @@ demo-down: $(STAMP) ## Remove the demo's swarm, processes and files
 test: $(STAMP) ## Every test that needs no cluster
 	@PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/pytest $(PYTEST)
 
-test-fast: $(STAMP) ## The tests that take less than a second each, while editing
-	@PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/pytest $(PYTEST) -m "not slow and not kube"
+test-fast: $(STAMP) ## While editing: the quick tests of the core and the operator, or of the folders in TESTS
+	@PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/pytest $(PYTEST) -m "not slow and not kube" $(TESTS)
 
 lint: $(STAMP) ## ruff, mypy --strict, import contracts
 	@$(BIN)/ruff check .
