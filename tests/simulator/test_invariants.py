@@ -106,13 +106,18 @@ def test_no_resurrection_by_an_old_disk(collected: tuple[World, list[bytes]]) ->
     assert values(world, "doomed") == {None}
 
 
-def test_no_resurrection_when_the_peer_that_was_asked_dies(
-    collected: tuple[World, list[bytes]],
-) -> None:
+@pytest.fixture
+def comparing(collected: tuple[World, list[bytes]]) -> World:
+    """The old disk is back, and its agent waits for the answer to its comparison."""
     world, backup = collected
     received = traffic(world)
     restore(world, OLD, backup)
     world.run_until(lambda: received["Hashes"] > 0, 10.0)
+    return world
+
+
+def test_no_resurrection_when_the_peer_that_was_asked_dies(comparing: World) -> None:
+    world = comparing
     for name in list(world.agents)[:-2]:
         if name != OLD:
             world.crash(name)
@@ -120,13 +125,8 @@ def test_no_resurrection_when_the_peer_that_was_asked_dies(
     world.run_until(lambda: node(world, OLD).read("doomed") is None, 10.0)
 
 
-def test_old_disk_keeps_a_write_that_its_peer_has_not_seen(
-    collected: tuple[World, list[bytes]],
-) -> None:
-    world, backup = collected
-    received = traffic(world)
-    restore(world, OLD, backup)
-    world.run_until(lambda: received["Hashes"] > 0, 10.0)
+def test_old_disk_keeps_a_write_that_its_peer_has_not_seen(comparing: World) -> None:
+    world = comparing
     near = next(key for key in map(str, range(9999)) if bucket_of(key) == bucket_of("doomed"))
     world.hand_over(world.agents[OLD], put(new_state(f"{WEST}-1"), near, 1))
     world.run_until(lambda: node(world, OLD).read("doomed") is None, 10.0)

@@ -178,6 +178,18 @@ def test_no_resurrection_by_a_restored_old_replica(monkeypatch: pytest.MonkeyPat
     assert facts(one) == facts(revived)
 
 
+def test_comparison_repairs_damage() -> None:
+    one, two = new_state("one"), new_state("two")
+    batches = [put(one, f"k{number}", number) for number in range(20)]
+    for batch in batches:
+        two.apply(batch)
+    two._store.remove("k7", [("one/1", 8)])
+    buckets = differing(one, two)
+    assert len(buckets) == 1
+    assert two.recover(batches[7], one.inventory(buckets)).changed == ("k7",)
+    assert facts(one) == facts(two)
+
+
 def test_no_resurrection_by_comparison() -> None:
     one, two = new_state("one"), new_state("two")
     superseded, deleted = put(one, "a", 1), put(one, "b", 1)

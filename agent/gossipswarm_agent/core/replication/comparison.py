@@ -182,7 +182,7 @@ class Comparison:
         sweep.inventory = message
         if self._trusts(message):
             sweep.wanted = set(filter(self._state.lacks, message.rows))
-        dots = sorted({row[1:3] for row in sweep.wanted})
+        dots = sorted({row.dot for row in sweep.wanted})
         sweep.pulled = ranges_of((*dot, 1, 1) for dot in dots)
         if sweep.pulled:
             self._ctx.send([address], Pull(self._ctx.name, sweep.pulled))
@@ -218,7 +218,7 @@ class Comparison:
         extra = set(state.inventory(theirs.buckets)).difference(theirs.rows)
         dropped: list[str] = []
         if sweep.stale is not None:
-            gone = {row for row in extra if row[2] <= theirs.seen.get(row[1], 0)}
+            gone = {row for row in extra if row.sequence <= theirs.seen.get(row.origin, 0)}
             extra -= gone
             dropped = state.drop(sorted(gone))
             self._changed(dropped)

@@ -21,12 +21,12 @@ from gossipswarm_agent.core.wire.messages import Stable
 
 LOOK: Final = 0.5
 """Seconds between two looks, at first: the next asks about what one finds, when most have it."""
-SPREADING: Final = 5000
-"""Deletions for which the first look comes a second later."""
 LOOK_LIMIT: Final = 5.0
 """The same where deletions do not end."""
 AWAY: Final = 1.0
 """The same while somebody is not here, or the first one asks."""
+SPREADING: Final = 5000
+"""Deletions for which the first look comes a second later."""
 PATIENCE: Final = 7.0
 """Seconds without a question after which others ask, too: they missed what the first one said."""
 SPREAD: Final = 0.5

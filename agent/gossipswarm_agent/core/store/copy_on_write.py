@@ -72,7 +72,7 @@ class CopyOnWrite(Mapping[str, _Value]):
         """Add or replace these entries. The caller must not change them afterwards."""
         self._unshare(entries.keys())
         if len(entries) >= SHARED_FROM and len(self._shared) < _MOST_SHARED:
-            self._own = without(self._own, self._own.keys() & entries.keys())
+            self._discard_own(entries.keys())
             self._shared.append(entries)
         else:
             self._own.update(entries)
@@ -80,6 +80,9 @@ class CopyOnWrite(Mapping[str, _Value]):
     def discard(self, keys: AbstractSet[str]) -> None:
         """Take out those of these keys that are there."""
         self._unshare(keys)
+        self._discard_own(keys)
+
+    def _discard_own(self, keys: AbstractSet[str]) -> None:
         self._own = without(self._own, self._own.keys() & keys)
 
     def _unshare(self, changing: AbstractSet[str]) -> None:

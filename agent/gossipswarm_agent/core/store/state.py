@@ -128,11 +128,11 @@ class State:
 
         What is superseded here is not lacking, nor is a tombstone that was collected, unless the leaf is in use again.
         """
-        return not self.vector.covers(*row[1:3]) or self._store.lacks(row)
+        return not self.vector.covers(*row.dot) or self._store.lacks(row)
 
     def recover(self, batch: Batch, wanted: Collection[RowId]) -> Applied:
         """Join those rows of an applied batch in that are wanted and still lacking: their dots had been seen before."""
-        lost = [row for row in batch.rows if id_of(row) in wanted and self._store.lacks(id_of(row))]
+        lost = [row for row in batch.rows if id_of(row) in wanted and self._store.lacks(row)]
         if not lost:
             return Applied()
         self.feed.mended += 1

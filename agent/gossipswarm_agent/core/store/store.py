@@ -136,16 +136,14 @@ class Store:
             self._is_current(row) or self.collected.get(row.key) == row or self.history.holds(row)
         )
 
-    def lacks(self, row: RowId) -> bool:
+    def lacks(self, row: Row | RowId) -> bool:
         """Whether a row, if it was here before, went for no good reason: nothing here covers it, and it is no
         tombstone of a leaf that is not in use."""
-        key, origin, sequence, deleted = row
-        collected = self.collected.get(key)
-        held = self.rows(key) if collected is None else (collected,)
-        for other in held:
-            if other.dot == (origin, sequence) or other.context.get(origin, 0) >= sequence:
-                return False
-        return not deleted or (bool(held) and collected is None)
+        collected = self.collected.get(row.key)
+        held = self.rows(row.key) if collected is None else (collected,)
+        if any(other.dot == row.dot or other.covers(row) for other in held):
+            return False
+        return not row.deleted or (bool(held) and collected is None)
 
     def below(self, key: str, after: str = "") -> Sequence[str]:
         """Leaves strictly below ``key``, in order, from ``after`` on."""

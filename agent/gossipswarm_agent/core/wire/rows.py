@@ -12,7 +12,7 @@ from functools import lru_cache
 from hashlib import blake2b
 from itertools import chain, repeat
 from operator import attrgetter, itemgetter
-from typing import Final, Generic, TypeAlias, TypeVar
+from typing import Final, Generic, NamedTuple, TypeAlias, TypeVar
 from zlib import crc32
 
 import msgspec
@@ -23,8 +23,6 @@ Run: TypeAlias = tuple[str, int, int, int]
 """(origin, first sequence, dots, rows per dot)"""
 Dot: TypeAlias = tuple[str, int]
 """Origin and sequence: which write."""
-RowId: TypeAlias = tuple[str, str, int, bool]
-"""Key, origin, sequence, and whether it is a deletion: a row without its value."""
 
 _Cell = TypeVar("_Cell")
 
@@ -72,6 +70,20 @@ class Note(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """Why."""
 
 
+class RowId(NamedTuple):
+    """Names a row, without its value."""
+
+    key: str
+    origin: str
+    sequence: int
+    deleted: bool
+
+    @property
+    def dot(self) -> Dot:
+        """Origin and sequence of the write."""
+        return (self.origin, self.sequence)
+
+
 class Row(msgspec.Struct, frozen=True, gc=False):
     """One row by itself."""
 
@@ -98,14 +110,18 @@ class Row(msgspec.Struct, frozen=True, gc=False):
         """Orders writes by time: later is larger, never equal for two writes."""
         return (self.clock, self.origin, self.sequence)
 
-    def covers(self, other: Row) -> bool:
+    def covers(self, other: Row | RowId) -> bool:
         """Whether the writer of this row had seen the other one."""
         return self.context.get(other.origin, 0) >= other.sequence
 
 
 dot_of: Final[Callable[[Row], Dot]] = attrgetter("origin", "sequence")
 """``Row.dot``, without a call of Python's for each row."""
-id_of: Final[Callable[[Row], RowId]] = attrgetter("key", "origin", "sequence", "deleted")
+
+
+def id_of(row: Row) -> RowId:
+    """What an inventory says of a row."""
+    return RowId(row.key, row.origin, row.sequence, row.deleted)
 
 
 class _RecentRows:
