@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import socket
 from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any, cast, get_type_hints
 
 import msgspec
 import pytest
@@ -52,6 +52,8 @@ def of_type(kind: Any) -> st.SearchStrategy[Any]:
     if isinstance(kind, type) and issubclass(kind, msgspec.Struct):
         fields = msgspec.structs.fields(kind)
         return st.tuples(*[of_field(field.name, field.type) for field in fields]).map(list)
+    if hasattr(kind, "_fields"):  # a named tuple
+        return st.tuples(*map(of_type, get_type_hints(kind).values())).map(list)
     if kind is str:
         return names | keys
     if kind is int:
