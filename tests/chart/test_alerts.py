@@ -14,6 +14,7 @@ import yaml
 from charts import generate
 from prometheus_client import Metric
 
+from gossipswarm_agent.runtime.metrics import Metrics as AgentMetrics
 from gossipswarm_operator.metrics import Metrics
 from support.agent.agents import config_of, running
 from support.chart import needs_helm, objects, only
@@ -47,7 +48,7 @@ def collected() -> dict[str, frozenset[str]]:
 
 async def _agent() -> list[Metric]:
     async with running(config_of("alone")) as agent:
-        return list(agent.metrics.collect())
+        return list(AgentMetrics(agent).collect())
 
 
 def _operator() -> Iterable[Metric]:

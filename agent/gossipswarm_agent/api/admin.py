@@ -75,7 +75,7 @@ async def change_settings(agent: Agent, changes: dict[str, Any], note: Note | No
 async def degraded_mode(call: Call, body: types.DegradedMode) -> types.DegradedMode:
     """Make the swarm or this agent read-only, or writable again."""
     if body.scope == "agent":
-        call.agent.degrade(body.enabled)
+        call.agent.driver.degrade(body.enabled)
     else:
         await change_settings(call.agent, {"degraded_mode": body.enabled}, call.note())
     return types.DegradedMode(enabled=call.agent.node.parameters.degraded, scope=body.scope)
@@ -85,7 +85,7 @@ async def degraded_mode(call: Call, body: types.DegradedMode) -> types.DegradedM
 async def anti_entropy(call: Call, body: types.AntiEntropy) -> types.AntiEntropyReport:
     """Compare everything with one peer now, and repair what differs."""
     patience = min(seconds(body.timeout), MAX_WAIT_SECONDS)
-    return types.AntiEntropyReport.of(await call.agent.compare(body.peer, patience))
+    return types.AntiEntropyReport.of(await call.agent.driver.compare(body.peer, patience))
 
 
 @operations("GET", "/v1/admin/keyring", problems=())
@@ -184,7 +184,7 @@ async def probe(call: Call, body: types.ProbeRequest) -> types.Probed:
 
     Raises Problem 422 for what is no address.
     """
-    flows = await call.agent.transport.reaching.probe(_address(body.address))
+    flows = await call.agent.reaching.probe(_address(body.address))
     return types.Probed(address=body.address, flows=flows)
 
 

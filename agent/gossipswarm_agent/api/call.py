@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
@@ -34,7 +34,6 @@ from gossipswarm_agent.runtime.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from gossipswarm_agent.api.access import Gate
-    from gossipswarm_agent.api.operations import Table
     from gossipswarm_agent.core.store.tokens import Rights
     from gossipswarm_agent.runtime.agent import Agent
 
@@ -65,8 +64,8 @@ class Call(msgspec.Struct):
     query: str
     closing: asyncio.Future[None]
     """Done when the server closes."""
-    table: Table
-    """All that this server answers to."""
+    openapi: Callable[[], bytes]
+    """The document about all that this server answers to."""
     gate: Gate
     rights: Rights
     """What the caller may do."""

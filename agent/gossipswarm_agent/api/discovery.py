@@ -7,6 +7,7 @@ from typing import Final
 
 from aiohttp import web
 from prometheus_client import generate_latest
+from prometheus_client.registry import Collector
 
 from gossipswarm_agent.api import types
 from gossipswarm_agent.api.call import Call
@@ -15,6 +16,7 @@ from gossipswarm_agent.api.problems import Problem
 from gossipswarm_agent.core.store.versions import parse_dot
 from gossipswarm_agent.project.following import Follower
 from gossipswarm_agent.project.overlays import NOTHING
+from gossipswarm_agent.runtime.metrics import Metrics
 from gossipswarm_agent.runtime.times import timestamp
 
 _METRICS: Final = {"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
@@ -66,16 +68,19 @@ async def readyz(call: Call) -> types.Health:
 @operations("GET", "/metrics", scope="read", answers={"text/plain": None})
 async def metrics(call: Call) -> web.Response:
     """Metrics for Prometheus."""
-    return web.Response(body=generate_latest(call.holder.metrics), headers=_METRICS)
+    return exposition(Metrics(call.agent))
+
+
+def exposition(collector: Collector) -> web.Response:
+    """Metrics in Prometheus's text format."""
+    return web.Response(body=generate_latest(collector), headers=_METRICS)
 
 
 @operations("GET", "/openapi.json", answers={JSON: dict})
 async def openapi(call: Call) -> web.Response:
     """This document."""
-    from gossipswarm_agent.api.openapi import encoded  # noqa: PLC0415 - hardly anybody asks
-
     # Made once a process, off the event loop: it takes tens of milliseconds.
-    body = await asyncio.to_thread(encoded, call.table)
+    body = await asyncio.to_thread(call.openapi)
     # Strangers may ask, and not wait for the answer before they ask again.
     await call.holder.turns.begin()
     return web.Response(body=body, content_type="application/json")

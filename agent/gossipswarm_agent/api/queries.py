@@ -203,7 +203,7 @@ async def convergence(call: Call, query: types.ConvergenceParameters) -> types.C
     if query.wait:
         found = await converged(call.agent, dot, query.threshold, seconds(query.timeout))
     else:
-        found = _convergence(await call.agent.wait_converged(dot, query.threshold, 0.0))
+        found = _convergence(await call.agent.driver.wait_converged(dot, query.threshold, 0.0))
     if not query.arrivals:
         return found
     arrived = call.agent.node.receipts.arrivals(parse_dot(dot))
@@ -243,7 +243,7 @@ async def converged(
         WriteRefused: 404 for a write that is not known here.
     """
     patience = min(patience, MAX_WAIT_SECONDS)
-    reached = _convergence(await agent.wait_converged(dot, threshold, patience))
+    reached = _convergence(await agent.driver.wait_converged(dot, threshold, patience))
     if reached.converged:
         return reached
     raise Problem(

@@ -73,11 +73,23 @@ class Server(web.Server):
             if query and operation.query is None:
                 parse_parameters(query, Nothing)
             call = Call(
-                self._holder, request, tail, query, self._closing, self._table, self._gate, *caller
+                self._holder,
+                request,
+                tail,
+                query,
+                self._closing,
+                self._openapi,
+                self._gate,
+                *caller,
             )
             return await operation.handler(call)
         except WriteRefused as refused:
             return Problem.of_refusal(refused).response()
+
+    def _openapi(self) -> bytes:
+        from gossipswarm_agent.api.openapi import encoded  # noqa: PLC0415 - hardly anybody asks
+
+        return encoded(self._table)
 
     async def listen(self, bound: socket.socket, tls: ssl.SSLContext | None) -> None:
         """Accept connections from now on."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+from collections import Counter
 from collections.abc import Collection
 from contextlib import AsyncExitStack
 from pathlib import Path
@@ -16,10 +17,8 @@ from gossipswarm_agent.core.store.state import State
 from gossipswarm_agent.edge import saved
 from gossipswarm_agent.edge.config import EdgeConfig
 from gossipswarm_agent.edge.frames import REPORT_LIMIT
-from gossipswarm_agent.edge.metrics import Metrics
 from gossipswarm_agent.edge.replica import Replica, held_prefixes
 from gossipswarm_agent.edge.upstream import Upstream
-from gossipswarm_agent.edge.writes import Forwarder
 from gossipswarm_agent.project.projector import Projector
 from gossipswarm_agent.runtime.times import now_ms
 from gossipswarm_agent.runtime.turns import Turns
@@ -51,10 +50,10 @@ class Edge:
         self.turns = Turns()
         """Of those who ask this edge."""
         self.session = session
-        self.upstream = Upstream(self)
-        self.writes = Forwarder(self)
-        self.metrics = Metrics(self)
-        self.projector = Projector(config, self, None)
+        self.upstream = Upstream(config, replica, session, self._publish, self._report)
+        self.forwarded: Counter[str] = Counter()
+        """Requests that were passed on, by outcome: ``done``, ``refused`` by the agent, ``unreachable``, ``unknown``."""
+        self.projector = Projector(config, lambda: self.state, None)
         self.projector.subscribe(self.upstream.note_report)
         self._alone_at = time.monotonic() + ALONE_SECONDS
         self._changed = asyncio.Event()
@@ -115,11 +114,11 @@ class Edge:
         """All that this edge holds; another object once an agent has sent the whole anew."""
         return self.replica.state
 
-    def report(self) -> str | None:
+    def _report(self) -> str | None:
         """What an agent should know beside how far this edge is, as JSON."""
         return self.projector.report(REPORT_LIMIT) if self.config.project else None
 
-    def publish(self, keys: Collection[str]) -> None:
+    def _publish(self, keys: Collection[str]) -> None:
         """The visible values of these leaves changed."""
         self._changed.set()
         self.watchers.publish(tuple(keys))

@@ -13,7 +13,7 @@ from asyncio.staggered import staggered_race
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import Final, TypeAlias
 
 import aiohttp
 import msgspec
@@ -22,13 +22,12 @@ from msgspec import field
 from gossipswarm_agent.core.wire.frames import Address
 from gossipswarm_agent.core.wire.messages import UNREADABLE
 from gossipswarm_agent.edge import frames
+from gossipswarm_agent.edge.config import EdgeConfig
+from gossipswarm_agent.edge.replica import Replica
 from gossipswarm_agent.runtime.addresses import host_and_port
 from gossipswarm_agent.runtime.config import ConfigError
 from gossipswarm_agent.runtime.seeds import SeedResolver
 from gossipswarm_agent.runtime.tasks import end, pauses
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.edge.edge import Edge
 
 OPEN_SECONDS: Final = 3.0
 """An agent that has not welcomed the edge by then is of no use."""
@@ -75,13 +74,16 @@ class Connection(msgspec.Struct, eq=False):
 class Finder:
     """Knows where agents may be, and opens streams to them."""
 
-    def __init__(self, edge: Edge) -> None:
+    def __init__(
+        self, config: EdgeConfig, replica: Replica, session: aiohttp.ClientSession
+    ) -> None:
         self.trouble = ""
         """Why the last attempt failed."""
         self.starts_over = False
         """Ask for everything, whatever is held."""
-        self._edge = edge
-        self._config = edge.config
+        self._config = config
+        self._replica = replica
+        self._session = session
         self._rng = random.Random()
         self._addresses: tuple[Address, ...] = ()
         self._found = asyncio.Event()
@@ -180,11 +182,11 @@ class Finder:
 
     async def _open(self, address: Address) -> Connection:
         """Raises ConnectionError that says what was wrong."""
-        config, replica = self._config, self._edge.replica
+        config, replica = self._config, self._replica
         url = f"{config.scheme}://{host_and_port(*address)}"
         try:
             async with asyncio.timeout(OPEN_SECONDS):
-                socket = await self._edge.session.ws_connect(
+                socket = await self._session.ws_connect(
                     f"{url}/v1/replica",
                     params={"swarm": config.swarm, "version": str(frames.VERSION)},
                     headers=config.headers(),

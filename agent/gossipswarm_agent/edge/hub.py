@@ -11,13 +11,14 @@ import asyncio
 import logging
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 from aiohttp import WSMsgType
 
+from gossipswarm_agent.core.node import Node
 from gossipswarm_agent.core.wire.messages import UNREADABLE
 from gossipswarm_agent.core.wire.rows import Dot, Ranges
 from gossipswarm_agent.edge import frames
@@ -25,9 +26,7 @@ from gossipswarm_agent.edge.attended import Attended, Lost
 from gossipswarm_agent.edge.feed import Feed, Prefixes
 from gossipswarm_agent.edge.frames import Taken
 from gossipswarm_agent.runtime.tasks import end
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.runtime.agent import Agent
+from gossipswarm_agent.runtime.turns import Turns
 
 EDGES_LIMIT: Final = 480
 """Edges of one agent; a further one is told to ask another. Each may have a second connection for what it passes on, and
@@ -48,11 +47,14 @@ _log = logging.getLogger(__name__)
 class Edges:
     """Serves the edges of one agent."""
 
-    def __init__(self, agent: Agent) -> None:
+    def __init__(self, node: Node, turns: Turns, is_unfit: Callable[[], bool]) -> None:
+        """``is_unfit``: whether edges should follow another agent, because this one leaves or is behind its swarm."""
         self.dropped = 0
         """Edges that were given up, because they took nothing or said nothing."""
-        self._agent = agent
-        self._feed = Feed(agent.node.state)
+        self._node = node
+        self._turns = turns
+        self._is_unfit = is_unfit
+        self._feed = Feed(node.state)
         self._edges: set[Attended] = set()
         self._rounds: deque[tuple[float, Ranges]] = deque(maxlen=ROUNDS_KEPT)
         """When the latest rounds began, and what was new in them."""
@@ -105,7 +107,7 @@ class Edges:
         """Serve an edge that has said hello, until it is gone or given up."""
         self._edges.add(edge)
         if self._runner is None:
-            self._feed = Feed(self._agent.node.state)
+            self._feed = Feed(self._node.state)
             self._rounds.clear()
             self._runner = asyncio.create_task(self._run(), name="edges")
         runner = self._runner
@@ -153,7 +155,7 @@ class Edges:
             edge.hear(said)
 
     async def _serve(self, edge: Attended) -> None:
-        node = self._agent.node
+        node = self._node
         name, region = node.identity.name, node.identity.region
         await edge.send(frames.encode(frames.Welcome(name, region)))
         terms = self._current_terms()
@@ -166,7 +168,7 @@ class Edges:
 
     async def _bring_level(self, edge: Attended) -> None:
         """Send what the edge lacks, until there is nothing that it lacks."""
-        begin = self._agent.turns.begin  # gossip may never have to wait for all that edges lack
+        begin = self._turns.begin  # gossip may never have to wait for all that edges lack
         while (
             edge.needs_all
             or (lacking := self._feed.lacking(edge.known()))
@@ -179,7 +181,7 @@ class Edges:
             pieces = None if edge.needs_all else self._feed.rows(lacking, edge.prefixes)
             if pieces is None:
                 edge.needs_all = False
-                async with self._agent.turns.long():
+                async with self._turns.long():
                     edge.vector, whole = self._feed.everything(edge.prefixes)
                 for piece in whole:
                     await edge.send(piece)
@@ -190,7 +192,7 @@ class Edges:
                 edge.known().merge(lacking)
         # No pause between that look and this: it has all that was sent to anybody.
         edge.vector = None
-        floor = self._agent.node.stability.floor
+        floor = self._node.stability.floor
         if floor:
             await edge.send(frames.encode(frames.Collect(floor)))
         await edge.send(frames.encode(frames.Rows(self._feed.number, [])))
@@ -231,9 +233,7 @@ class Edges:
             for prefixes, pieces in feed.round(new, level):
                 if pieces:
                     late += [edge for edge in level[prefixes] if not await edge.push(pieces)]
-                await (
-                    self._agent.turns.begin()
-                )  # edges choose how many different prefixes there are
+                await self._turns.begin()  # edges choose how many different prefixes there are
             for edge in late:
                 self._fall_behind(edge)
             feed.was_sent(new)
@@ -249,12 +249,12 @@ class Edges:
         """Tell every edge that this agent lives, and what has changed beside the state."""
         self._beats += 1
         terms = self._current_terms()
-        agent, now = self._agent, time.monotonic()
+        node, now = self._node, time.monotonic()
         extra = [frames.encode(self._sign_of_life())]
-        collected = agent.node.counters.get("tombstones_collected", 0)
+        collected = node.counters.get("tombstones_collected", 0)
         if collected != self._collected:
             self._collected = collected
-            extra.append(frames.encode(frames.Collect(agent.node.stability.floor)))
+            extra.append(frames.encode(frames.Collect(node.stability.floor)))
         for edge in list(self._edges):
             if now - edge.heard > SILENT_SECONDS:
                 self.dropped += 1
@@ -271,15 +271,13 @@ class Edges:
                     self._fall_behind(edge)
 
     def _sign_of_life(self) -> frames.Beat:
-        agent, sent = self._agent, self._feed.sent
-        # Who is behind its swarm feeds nobody.
-        state, leaving = agent.node.state, agent.departure.under_way or agent.behind is not None
+        state, sent, leaving = self._node.state, self._feed.sent, self._is_unfit()
         if self._beats % HASH_BEATS or state.vector.hash != sent.hash:
             return frames.Beat(leaving)
         return frames.Beat(leaving, sent.hash, self._feed.state_hash)
 
     def _current_terms(self) -> bytes:
-        node = self._agent.node
+        node = self._node
         settings = msgspec.to_builtins(node.settings)
         parameters = node.parameters
         return frames.encode(frames.Terms(settings, parameters.version, parameters.degraded))

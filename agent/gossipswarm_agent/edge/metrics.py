@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 
+from gossipswarm_agent.edge.edge import Edge
 from gossipswarm_agent.runtime.families import build_info, counter, gauge
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.edge.edge import Edge
 
 _NEVER: Final = float("inf")
 
@@ -37,7 +35,7 @@ class Metrics(Collector):
         yield counter("edge_failovers", "Agents that were lost or left.", upstream.failovers)
         yield counter("edge_rows", "Rows received.", replica.rows)
         yield counter("edge_wholes", "Times that everything was received.", replica.wholes)
-        outcomes = edge.writes.outcomes
+        outcomes = edge.forwarded
         yield counter("edge_requests", "Requests passed on, by outcome.", outcomes, "outcome")
         yield gauge("queue_depth", "What waits, by queue.", {"watchers": len(watchers)}, "queue")
         yield counter("watchers_dropped", "Watchers that were too slow.", watchers.dropped)

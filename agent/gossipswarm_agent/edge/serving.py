@@ -27,6 +27,8 @@ from gossipswarm_agent.api.problems import Problem
 from gossipswarm_agent.core.store.flags import PREFIX
 from gossipswarm_agent.edge.config import edge_config
 from gossipswarm_agent.edge.edge import Edge
+from gossipswarm_agent.edge.metrics import Metrics
+from gossipswarm_agent.edge.writes import Forwarder
 from gossipswarm_agent.program import Running
 from gossipswarm_agent.runtime.addresses import host_and_port
 from gossipswarm_agent.runtime.configuration import Options
@@ -55,19 +57,19 @@ def _need_held(call: Call, key: str) -> None:
 async def write(call: Call) -> web.StreamResponse:
     """PUT, PATCH, DELETE: the agent's answer."""
     has_body = call.request.method != hdrs.METH_DELETE
-    return await _edge(call).writes.write(call, await call.body() if has_body else None)
+    return await Forwarder(_edge(call)).write(call, await call.body() if has_body else None)
 
 
 async def write_batch(call: Call) -> web.StreamResponse:
     """POST: the agent's acknowledgements."""
-    return await _edge(call).writes.batch(call)
+    return await Forwarder(_edge(call)).batch(call)
 
 
 async def ask(call: Call) -> web.StreamResponse:
     """What else there is, writes of sets and schemas among it: the agent's answer."""
     has_body = call.request.method == hdrs.METH_PUT
     body = await call.body(MAX_SET_BYTES) if has_body else None
-    return await _edge(call).writes.forward(call, body)
+    return await Forwarder(_edge(call)).forward(call, body)
 
 
 async def agent(call: Call) -> web.StreamResponse:
@@ -93,6 +95,11 @@ async def agent(call: Call) -> web.StreamResponse:
         upstream=_upstream(edge),
     )
     return answer(info)
+
+
+async def metrics(call: Call) -> web.StreamResponse:
+    """GET: this edge's own."""
+    return discovery.exposition(Metrics(_edge(call)))
 
 
 def _upstream(edge: Edge) -> types.Upstream:
@@ -147,7 +154,11 @@ def table() -> Table:
         *swarm.operations,
         *queries.operations,
     )
-    return Table([*map(_answered, theirs), *map(_if_held, flags.operations), *discovery.operations])
+    own = (
+        replace(each, handler=metrics) if each.path == "/metrics" else each
+        for each in discovery.operations
+    )
+    return Table([*map(_answered, theirs), *map(_if_held, flags.operations), *own])
 
 
 async def start(options: Options, api: tuple[str, int]) -> Running:

@@ -10,21 +10,19 @@ import asyncio
 import logging
 import random
 import time
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import aiohttp
 
 from gossipswarm_agent.core.wire.messages import UNREADABLE
 from gossipswarm_agent.edge import frames
+from gossipswarm_agent.edge.config import EdgeConfig
 from gossipswarm_agent.edge.finding import Connection, Finder
-from gossipswarm_agent.edge.replica import Unsound
+from gossipswarm_agent.edge.replica import Replica, Unsound
 from gossipswarm_agent.runtime.tasks import end
 from gossipswarm_agent.runtime.times import now_ms
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.edge.edge import Edge
 
 AWAY_SECONDS: Final = 20.0
 """Between two looks for an agent of the region while one of another region is followed."""
@@ -48,7 +46,15 @@ _log = logging.getLogger(__name__)
 class Upstream:
     """Keeps the replica fed. ``run`` is its life."""
 
-    def __init__(self, edge: Edge) -> None:
+    def __init__(
+        self,
+        config: EdgeConfig,
+        replica: Replica,
+        session: aiohttp.ClientSession,
+        publish: Callable[[Collection[str]], None],
+        report: Callable[[], str | None],
+    ) -> None:
+        """``publish`` is told which leaves changed; ``report`` is what the agent should know of the edge's files."""
         self.current: Connection | None = None
         """The stream that is followed; None = no agent is reachable."""
         self.was_level = False
@@ -61,9 +67,10 @@ class Upstream:
         """Wall clock at which an agent was last heard; None = never."""
         self._heard: float | None = None
         """The same on the monotonic clock, which does not jump; None = not in this life."""
-        self._edge = edge
-        self._replica = edge.replica
-        self._finder = Finder(edge)
+        self._replica = replica
+        self._publish = publish
+        self._report = report
+        self._finder = Finder(config, replica, session)
         self._lost_why: str | None = None
         self._pulse = asyncio.Event()
 
@@ -204,7 +211,7 @@ class Upstream:
             try:
                 changed = self._apply(connection, frames.decode_from_agent(message.data))
                 if changed:
-                    self._edge.publish(changed)
+                    self._publish(changed)
             except (*UNREADABLE, Unsound) as error:
                 connection.unsound = True
                 return f"it sent what is of no use: {error}"
@@ -260,7 +267,7 @@ class Upstream:
         with suppress(ConnectionError):
             while True:
                 connection.news.clear()
-                report = self._edge.report()
+                report = self._report()
                 taken = frames.Taken(self._replica.number, None if report == reported else report)
                 reported = report
                 await connection.socket.send_bytes(frames.encode(taken))

@@ -8,10 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections import Counter
 from collections.abc import Coroutine
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final, TypeVar
 
 import aiohttp
 import msgspec
@@ -20,12 +19,10 @@ from yarl import URL
 
 from gossipswarm_agent.api.call import Call
 from gossipswarm_agent.api.problems import Problem
+from gossipswarm_agent.edge.edge import Edge
 from gossipswarm_agent.edge.finding import Connection
 from gossipswarm_agent.runtime.config import ConfigError
 from gossipswarm_agent.runtime.tasks import end
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.edge.edge import Edge
 
 T = TypeVar("T")
 
@@ -53,8 +50,6 @@ class Forwarder:
     """Passes requests of one edge on."""
 
     def __init__(self, edge: Edge) -> None:
-        self.outcomes: Counter[str] = Counter()
-        """Requests by what became of them: ``done``, ``refused`` by the agent, ``unreachable``, ``unknown``."""
         self._edge = edge
 
     async def forward(self, call: Call, body: bytes | None = None) -> web.Response:
@@ -68,7 +63,7 @@ class Forwarder:
             other = await self._connection(connection)
             if other is not connection:
                 response = await self._unless_lost(other, self._ask(call, other, body))
-        self.outcomes["done" if response.status < 400 else "refused"] += 1
+        self._edge.forwarded["done" if response.status < 400 else "refused"] += 1
         return response
 
     async def write(self, call: Call, body: bytes | None) -> web.Response:
@@ -114,7 +109,7 @@ class Forwarder:
     ) -> web.StreamResponse:
         async with self._request(call, connection, call.request.content) as answer:
             if answer.status != 200:
-                self.outcomes["refused"] += 1
+                self._edge.forwarded["refused"] += 1
                 return await _returned(answer)
             response = web.StreamResponse(headers=_headers_of(answer))
             await response.prepare(call.request)
@@ -126,7 +121,7 @@ class Forwarder:
         dots = _DOT.findall(last)
         if dots:
             await self._arrived(*dots[-1])
-        self.outcomes["done"] += 1
+        self._edge.forwarded["done"] += 1
         return response
 
     # --- one request ------------------------------------------------------------------------------
@@ -141,7 +136,7 @@ class Forwarder:
                     await upstream.next_frame()
         found = upstream.current or former
         if found is None:
-            self.outcomes["unreachable"] += 1
+            self._edge.forwarded["unreachable"] += 1
             raise _no_agent(upstream.trouble)
         return found
 
@@ -153,13 +148,13 @@ class Forwarder:
             if task.done():
                 return task.result()
         except aiohttp.ClientConnectorError as error:
-            self.outcomes["unreachable"] += 1
+            self._edge.forwarded["unreachable"] += 1
             raise _no_agent(str(error)) from None
         except (aiohttp.ClientError, OSError) as error:
             why = str(error)
         finally:
             await end((task,))
-        self.outcomes["unknown"] += 1
+        self._edge.forwarded["unknown"] += 1
         raise Problem(
             503,
             "outcome-unknown",

@@ -12,8 +12,8 @@ from collections.abc import Callable
 from concurrent.futures import Executor
 from typing import Any, Final, get_args
 
-from gossipswarm_agent.api.access import Holder
 from gossipswarm_agent.core.paths import covers
+from gossipswarm_agent.core.store.state import State
 from gossipswarm_agent.core.store.trials import trial_key
 from gossipswarm_agent.project import overlays
 from gossipswarm_agent.project.overlays import View
@@ -53,7 +53,7 @@ class Follower:
     def __init__(
         self,
         projection: Projection,
-        holder: Holder,
+        state: Callable[[], State],
         region: str,
         target: Target,
         executor: Executor | None,
@@ -80,7 +80,7 @@ class Follower:
         """Seconds from when a change was seen until the files had it."""
         self.on_news: Callable[[], None] = lambda: None
         """Called when any of this is new."""
-        self._holder = holder
+        self._state = state
         self._region = region
         self._trial = trial_key(region, projection.prefix)
         self._target = target
@@ -148,11 +148,11 @@ class Follower:
             self._changed.clear()
             seen, begun = self._seen, read_clocks().mono
             try:
-                shown = overlays.view(self._holder.state, self._region, self.projection.prefix)
+                shown = overlays.view(self._state(), self._region, self.projection.prefix)
                 reading = read_clocks().mono - begun
                 # Writes elsewhere say nothing of what was here.
                 is_lost = self.shown is None and shown.value is None and blank()
-                known = 0 if is_lost else self._holder.state.vector.total
+                known = 0 if is_lost else self._state().vector.total
                 await self._write(shown, seen, known, alone=alone() or shown.value is None)
             except Exception as error:  # noqa: BLE001 - a fault must not end the other projections
                 self._failed(error)

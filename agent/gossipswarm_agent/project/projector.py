@@ -12,13 +12,13 @@ import msgspec
 from prometheus_client.core import Metric
 
 from gossipswarm_agent.api.types import EdgeReport, ReportedFile
+from gossipswarm_agent.core.store.state import State
 from gossipswarm_agent.project.following import Follower
 from gossipswarm_agent.project.overlays import NOTHING
 from gossipswarm_agent.project.writing import target
 from gossipswarm_agent.runtime.families import counter, gauge, histogram
 
 if TYPE_CHECKING:
-    from gossipswarm_agent.api.access import Holder
     from gossipswarm_agent.runtime.config import Config
 
 _log = logging.getLogger(__name__)
@@ -30,9 +30,11 @@ class Projector:
     An agent that starts without its data, and has not met anybody yet, must not replace what its application has by nothing.
     """
 
-    def __init__(self, config: Config, holder: Holder, executor: Executor | None) -> None:
+    def __init__(
+        self, config: Config, state: Callable[[], State], executor: Executor | None
+    ) -> None:
         self.followers = [
-            Follower(each, holder, config.region, target(each, config.swarm, config.name), executor)
+            Follower(each, state, config.region, target(each, config.swarm, config.name), executor)
             for each in config.project
         ]
         """One for each projection, in the order of the configuration."""

@@ -1,4 +1,7 @@
-"""One agent of a swarm: what everything outside the core and its machinery talks to."""
+"""One agent of a swarm: what everything outside the core and its machinery talks to.
+
+This is the composition root: it makes the parts and gives each what it needs. None of them knows the agent.
+"""
 
 from __future__ import annotations
 
@@ -12,23 +15,16 @@ from contextlib import AsyncExitStack
 from functools import partial
 from typing import Final, Self
 
+from gossipswarm_agent.core.clock import milliseconds
 from gossipswarm_agent.core.effects import Notify
-from gossipswarm_agent.core.errors import UnknownWrite, WriteRefused
 from gossipswarm_agent.core.events import (
-    AwaitConvergence,
-    Compare,
-    Degrade,
     Leave,
     LocalWrite,
-    Mutation,
     PeerList,
 )
 from gossipswarm_agent.core.node import Node
-from gossipswarm_agent.core.replication.comparison import Report
-from gossipswarm_agent.core.replication.receipts import Convergence
-from gossipswarm_agent.core.results import Reading, WriteResult
+from gossipswarm_agent.core.results import Reading
 from gossipswarm_agent.core.store.state import State
-from gossipswarm_agent.core.store.versions import parse_dot
 from gossipswarm_agent.core.wire.frames import Address
 from gossipswarm_agent.edge.hub import Edges
 from gossipswarm_agent.project.projector import Projector
@@ -37,15 +33,17 @@ from gossipswarm_agent.runtime.commits import AnyJournal
 from gossipswarm_agent.runtime.config import AgentConfig, Seed
 from gossipswarm_agent.runtime.departure import Departure
 from gossipswarm_agent.runtime.driver import Driver
+from gossipswarm_agent.runtime.durations import Durations
+from gossipswarm_agent.runtime.families import program_version
 from gossipswarm_agent.runtime.hooks import HookRunner
 from gossipswarm_agent.runtime.hooks_file import load_hooks
 from gossipswarm_agent.runtime.inquiry import Inquiry
 from gossipswarm_agent.runtime.journal_recovery import JournalError, Recovery
 from gossipswarm_agent.runtime.keys import KeyStore
 from gossipswarm_agent.runtime.logs import log_notice
-from gossipswarm_agent.runtime.metrics import Metrics
 from gossipswarm_agent.runtime.partitions import Partition, PartitionLog
 from gossipswarm_agent.runtime.ports import GossipSockets, bind_gossip
+from gossipswarm_agent.runtime.reaching import Figures, Reaching
 from gossipswarm_agent.runtime.records import Recorder
 from gossipswarm_agent.runtime.seeds import SeedResolver
 from gossipswarm_agent.runtime.starting import base_settings, open_journal, restored_node
@@ -56,6 +54,9 @@ from gossipswarm_agent.runtime.watch import Watchers
 
 _LOCKED_OUT: Final = ("key", "tag")
 """Reasons to drop a frame that somebody of this swarm sent under keys that are not ours."""
+_TEXT_LIMIT: Final = 200
+"""Characters of a reason in the figures: they have to fit into a datagram."""
+_KEYS_LIMIT: Final = 16
 
 _log = logging.getLogger(__name__)
 
@@ -82,6 +83,7 @@ class Agent:
         """Wall clock in milliseconds when this agent started."""
         self.driver = Driver(node, journal, rng)
         """What runs the core."""
+        self.write = self.driver.write
         self.driver.on_notify = self.announce
         self.driver.on_changed = self._note_changes
         self.transport = Transport(
@@ -99,34 +101,37 @@ class Agent:
         self.transport.region_of_address = self._region_of_address
         self.transport.region_of_member = self._region_of_member
         self.transport.set_drops(config.drops)
-        self.inquiry = Inquiry(self)
+        self.reaching = Reaching(self.transport, self._figures)
+        """Probes of other agents, and answers to theirs."""
+        self.inquiry = Inquiry(node.membership, self.transport, self.reaching)
         """Asks everybody how they are."""
         self.watchers = Watchers(lambda: self.state)
         self.turns = Turns()
         """Of those who ask this agent."""
-        self.projector = Projector(config, self, executor)
+        self.projector = Projector(config, lambda: self.state, executor)
         """Parts of the state that are kept as files."""
         self.seeds = SeedResolver(self._found_seeds, rng)
         """Where to look for the swarm."""
-        self.metrics = Metrics(self)
+        self.durations = Durations()
         self.partitions = PartitionLog(node, self._healed)
         """Partitions that this agent lived through."""
-        self.hooks = HookRunner(self)
+        self.hooks = HookRunner(config, self.driver)
         """What an operator wants done on events."""
-        self.edges = Edges(self)
+        self.edges = Edges(node, self.turns, lambda: self.departure.under_way or bool(self.behind))
         """Those that follow this agent."""
         self.journal = journal
         self.departure = Departure(node, self.driver)
         """Whether this agent is on its way out."""
+        self._recorder = Recorder(self.driver, self.announce)
         self._subscribers: list[Callable[[Notify], None]] = [
-            self.metrics.observe_notice,
+            self.durations.observe_notice,
             partial(log_notice, config.name),
             self.hooks.hear,
+            self._recorder.hear,
         ]
-        self._recorder = Recorder(self)
         self._stopped = False
-        journal.on_fsync = self.metrics.fsync.observe
-        node.receipts.on_converged = self.metrics.observe_convergence
+        journal.on_fsync = self.durations.fsync.observe
+        node.receipts.on_converged = self.durations.observe_convergence
 
     # --- life -------------------------------------------------------------------------------------
 
@@ -225,26 +230,6 @@ class Agent:
 
     # --- state ------------------------------------------------------------------------------------
 
-    async def write(
-        self,
-        mutations: Sequence[Mutation],
-        *,
-        traced: bool = False,
-        system: bool = False,
-        request_id: str | None = None,
-        within: tuple[str, ...] | None = None,
-    ) -> list[WriteResult]:
-        """Apply all mutations or none, and return once they are as durable as the swarm asks for.
-
-        Two calls with one ``request_id`` are one write, and both get its result; a refused one may be tried
-        again. ``system`` writes are allowed under ``$`` and in degraded mode. ``within``: all that may change lies at and below
-        these keys (None: anywhere).
-
-        Raises:
-            WriteRefused: nothing was applied; its status and reason say why.
-        """
-        return await self.driver.write(mutations, traced, system, request_id, within)
-
     def refuse_degraded(self) -> None:
         """Raise WriteRefused 503 while writes of callers are refused.
 
@@ -272,45 +257,6 @@ class Agent:
         """Whether writes are refused here by order."""
         return self.node.parameters.degraded
 
-    async def wait_converged(
-        self, dot: str, threshold: float | None, seconds: float
-    ) -> Convergence:
-        """How far a traced write of this agent has come, once it reached the share or time is up.
-
-        Raises WriteRefused 404 if this agent knows nothing of the write.
-        """
-        place = parse_dot(dot)
-        known = self.node.receipts.report(place, threshold)
-        if known is None:
-            raise UnknownWrite(dot, self.config.name)
-        if known.converged:
-            return known
-        receipts = self.node.receipts
-        waiting = self.driver.request(
-            lambda token: AwaitConvergence(token, place, threshold), receipts.cancel
-        )
-        try:
-            reached: Convergence = await asyncio.wait_for(waiting, seconds)
-        except TimeoutError:
-            return receipts.report(place, threshold) or known
-        return reached
-
-    async def compare(self, peer: str | None, seconds: float = 15.0) -> Report:
-        """Compare everything with this peer (None: a random one) now, and repair what differs.
-
-        Raises:
-            WriteRefused: 404 no such live peer; 504 it did not answer in time.
-        """
-        try:
-            async with asyncio.timeout(seconds):
-                report: Report = await self.driver.request(lambda token: Compare(token, peer))
-                return report
-        except LookupError as error:
-            raise WriteRefused(404, "no-peer", str(error)) from None
-        except TimeoutError as error:
-            detail = str(error) or f"no answer within {seconds:g} s"
-            raise WriteRefused(504, "not-compared", detail, 1.0) from None
-
     # --- peers ------------------------------------------------------------------------------------
 
     @property
@@ -334,10 +280,6 @@ class Agent:
     def _region_of_member(self, name: str) -> str | None:
         member = self.node.membership.members.get(name)
         return None if member is None else member.region
-
-    def degrade(self, enabled: bool) -> None:
-        """Make this agent alone read-only, or writable again."""
-        self.driver.handle(Degrade(enabled))
 
     # --- what happens -----------------------------------------------------------------------------
 
@@ -371,7 +313,7 @@ class Agent:
 
     def _healed(self, partition: Partition) -> None:
         if partition.healing_ms is not None:
-            self.metrics.healing.observe(partition.healing_ms / 1000)
+            self.durations.healing.observe(partition.healing_ms / 1000)
         self._recorder.healed(partition)
 
     def _apply_settings(self) -> None:
@@ -411,3 +353,22 @@ class Agent:
                     f"others send what none of this agent's keys opens ({locked_out} frames so far)"
                 )
         return node.catching_up.why_not
+
+    def _figures(self) -> Figures:
+        """What this agent says of itself."""
+        node, state, trouble = self.node, self.state, self.driver.commits.trouble
+        behind, drops = self.behind, self.transport.drops
+        return Figures(
+            program_version(),
+            self.started_ms,
+            self.ready,
+            None if behind is None else behind[:_TEXT_LIMIT],
+            state.state_hash,
+            milliseconds(state.clock.last),
+            node.membership.size,
+            node.parameters.version,
+            node.parameters.degraded,
+            tuple(self.keys.ids()[:_KEYS_LIMIT]),
+            (drops.by or "somebody")[:_TEXT_LIMIT] if drops else None,
+            None if trouble is None else str(trouble)[:_TEXT_LIMIT],
+        )

@@ -15,10 +15,22 @@ from typing import Any, Final, TypeAlias
 
 from gossipswarm_agent.core.clock import Instant
 from gossipswarm_agent.core.effects import Append, Changed, Effect, Notify, Reply, Rewrite, Send
-from gossipswarm_agent.core.errors import WriteRefused
-from gossipswarm_agent.core.events import Event, LocalWrite, Mutation, Received, Tick
+from gossipswarm_agent.core.errors import UnknownWrite, WriteRefused
+from gossipswarm_agent.core.events import (
+    AwaitConvergence,
+    Compare,
+    Degrade,
+    Event,
+    LocalWrite,
+    Mutation,
+    Received,
+    Tick,
+)
 from gossipswarm_agent.core.node import Node
+from gossipswarm_agent.core.replication.comparison import Report
+from gossipswarm_agent.core.replication.receipts import Convergence
 from gossipswarm_agent.core.results import WriteResult
+from gossipswarm_agent.core.store.versions import parse_dot
 from gossipswarm_agent.core.wire.frames import Inbound
 from gossipswarm_agent.runtime.commits import AnyJournal, Commits
 from gossipswarm_agent.runtime.times import read_clocks
@@ -197,17 +209,69 @@ class Driver:
         else:
             reply.set_result(effect.result)
 
+    async def wait_converged(
+        self, dot: str, threshold: float | None, seconds: float
+    ) -> Convergence:
+        """How far a traced write of this agent has come, once it reached the share or time is up.
+
+        Raises WriteRefused 404 if this agent knows nothing of the write.
+        """
+        place = parse_dot(dot)
+        known = self.node.receipts.report(place, threshold)
+        if known is None:
+            raise UnknownWrite(dot, self.node.identity.name)
+        if known.converged:
+            return known
+        receipts = self.node.receipts
+        waiting = self.request(
+            lambda token: AwaitConvergence(token, place, threshold), receipts.cancel
+        )
+        try:
+            reached: Convergence = await asyncio.wait_for(waiting, seconds)
+        except TimeoutError:
+            return receipts.report(place, threshold) or known
+        return reached
+
+    async def compare(self, peer: str | None, seconds: float = 15.0) -> Report:
+        """Compare everything with this peer (None: a random one) now, and repair what differs.
+
+        Raises:
+            WriteRefused: 404 no such live peer; 504 it did not answer in time.
+        """
+        try:
+            async with asyncio.timeout(seconds):
+                report: Report = await self.request(lambda token: Compare(token, peer))
+                return report
+        except LookupError as error:
+            raise WriteRefused(404, "no-peer", str(error)) from None
+        except TimeoutError as error:
+            detail = str(error) or f"no answer within {seconds:g} s"
+            raise WriteRefused(504, "not-compared", detail, 1.0) from None
+
+    def degrade(self, enabled: bool) -> None:
+        """Make this agent alone read-only, or writable again."""
+        self.handle(Degrade(enabled))
+
     # --- writes -----------------------------------------------------------------------------------
 
     async def write(
         self,
         mutations: Sequence[Mutation],
-        traced: bool,
-        system: bool,
-        request_id: str | None,
-        within: tuple[str, ...] | None,
+        *,
+        traced: bool = False,
+        system: bool = False,
+        request_id: str | None = None,
+        within: tuple[str, ...] | None = None,
     ) -> list[WriteResult]:
-        """As ``Agent.write``."""
+        """Apply all mutations or none, and return once they are as durable as the swarm asks for.
+
+        Two calls with one ``request_id`` are one write, and both get its result; a refused one may be tried
+        again. ``system`` writes are allowed under ``$`` and in degraded mode. ``within``: all that may change lies at and below
+        these keys (None: anywhere).
+
+        Raises:
+            WriteRefused: nothing was applied; its status and reason say why.
+        """
         if request_id is not None:
             known = self._requests.get(request_id)
             if known is not None and not _failed(known):

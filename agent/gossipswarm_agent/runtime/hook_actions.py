@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 
@@ -23,6 +23,7 @@ from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.core.parameters import SETTINGS_KEY
 from gossipswarm_agent.core.wire.rows import Note
 from gossipswarm_agent.runtime.configuration import PREFIX
+from gossipswarm_agent.runtime.driver import Driver
 from gossipswarm_agent.runtime.hooks_file import (
     Action,
     AntiEntropy,
@@ -35,9 +36,6 @@ from gossipswarm_agent.runtime.hooks_file import (
 )
 from gossipswarm_agent.runtime.posting import post
 from gossipswarm_agent.runtime.tasks import pauses
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.runtime.agent import Agent
 
 OUTPUT_KEPT: Final = 4096
 """Bytes of a program's output that are kept, from its end."""
@@ -64,11 +62,11 @@ class Occasion(msgspec.Struct, frozen=True):
     detail: dict[str, Any]
 
 
-async def perform(agent: Agent, action: Action, occasion: Occasion) -> str:
+async def perform(driver: Driver, action: Action, occasion: Occasion) -> str:
     """Carry out ``action`` within its timeout; what it had to say. Raises ActionFailed."""
     try:
         async with asyncio.timeout(action.seconds):
-            return await _perform(agent, action, occasion)
+            return await _perform(driver, action, occasion)
     except TimeoutError:
         raise ActionFailed(f"not done within {action.timeout}") from None
     except WriteRefused as refused:
@@ -77,23 +75,23 @@ async def perform(agent: Agent, action: Action, occasion: Occasion) -> str:
         raise ActionFailed(str(error)) from None
 
 
-async def _perform(agent: Agent, action: Action, occasion: Occasion) -> str:
+async def _perform(driver: Driver, action: Action, occasion: Occasion) -> str:
     match action:
         case DegradedMode():
-            return await _degrade(agent, action)
+            return await _degrade(driver, action)
         case AntiEntropy():
-            report = await agent.compare(action.peer, action.seconds)
+            report = await driver.compare(action.peer, action.seconds)
             return f"compared with {report.peer}: {report.buckets_different} buckets differed"
         case StateUpdate():
             # A value is one segment, whatever dots it has: a file name must not become a path of keys.
             key = paths.check(_substitute(action.key, occasion, paths.escape))
             value = _fill(action.value, occasion)
-            results = await agent.write(
+            results = await driver.write(
                 [Mutation("put", key, value, note=Note(f"hook {occasion.event}"))], traced=True
             )
             return f"wrote {key} as {results[0].dot or 'before'}"
         case WaitConverged():
-            return await _wait_converged(agent, action)
+            return await _wait_converged(driver, action)
         case Log():
             _log.log(
                 logging.getLevelNamesMapping()[action.level.upper()],
@@ -107,19 +105,19 @@ async def _perform(agent: Agent, action: Action, occasion: Occasion) -> str:
             return await _run(action, occasion)
 
 
-async def _degrade(agent: Agent, action: DegradedMode) -> str:
+async def _degrade(driver: Driver, action: DegradedMode) -> str:
     if action.scope == "agent":
-        agent.degrade(action.enabled)
+        driver.degrade(action.enabled)
     else:
         key = f"{SETTINGS_KEY}.degraded_mode"
-        await agent.write([Mutation("leaf", key, action.enabled)], system=True)
+        await driver.write([Mutation("leaf", key, action.enabled)], system=True)
     return f"degraded mode {'on' if action.enabled else 'off'}"
 
 
-async def _wait_converged(agent: Agent, action: WaitConverged) -> str:
-    mark = Mutation("leaf", f"$swarm.marks.{paths.escape(agent.config.name)}", time.time())
-    [result] = await agent.write([mark], traced=True, system=True)
-    reached = await agent.wait_converged(result.dot, action.threshold, action.seconds)
+async def _wait_converged(driver: Driver, action: WaitConverged) -> str:
+    mark = Mutation("leaf", f"$swarm.marks.{paths.escape(driver.node.identity.name)}", time.time())
+    [result] = await driver.write([mark], traced=True, system=True)
+    reached = await driver.wait_converged(result.dot, action.threshold, action.seconds)
     if not reached.converged:
         raise ActionFailed(f"{reached.received} of {reached.agents} agents have it")
     return f"{reached.share:.0%} of {reached.agents} agents in {reached.duration_ms:.0f} ms"

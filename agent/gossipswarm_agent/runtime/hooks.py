@@ -9,18 +9,17 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections import deque
-from typing import TYPE_CHECKING, Any, Final, Literal
+from collections import Counter, deque
+from typing import Any, Final, Literal
 
 from gossipswarm_agent.api.types import HookOutcome
 from gossipswarm_agent.core.effects import Notify
+from gossipswarm_agent.runtime.config import Config
+from gossipswarm_agent.runtime.driver import Driver
 from gossipswarm_agent.runtime.hook_actions import ActionFailed, Occasion, perform
 from gossipswarm_agent.runtime.hooks_file import Action, Hooks, describe
 from gossipswarm_agent.runtime.tasks import end
 from gossipswarm_agent.runtime.times import now_ms, timestamp
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.runtime.agent import Agent
 
 WAITING_LIMIT: Final = 64
 """Occasions that may wait in one lane; one more is dropped."""
@@ -32,12 +31,15 @@ _log = logging.getLogger(__name__)
 class HookRunner:
     """The hooks of one agent, and a task a lane that has something to do."""
 
-    def __init__(self, agent: Agent) -> None:
+    def __init__(self, config: Config, driver: Driver) -> None:
         self.hooks: Hooks = {}
         """Actions that follow events from now on."""
         self.outcomes: deque[HookOutcome] = deque(maxlen=OUTCOMES_KEPT)
         """How the last actions ended, oldest first."""
-        self._agent = agent
+        self.runs: Counter[tuple[str, str]] = Counter()
+        """Actions by event and outcome."""
+        self._config = config
+        self._driver = driver
         self._waiting: dict[str, deque[Occasion]] = {}
         self._lanes: dict[str, asyncio.Task[None]] = {}
 
@@ -53,14 +55,14 @@ class HookRunner:
         lane = notice.event.partition("-")[0]
         waiting = self._waiting.setdefault(lane, deque())
         if len(waiting) >= WAITING_LIMIT:
-            self._agent.metrics.hook_runs[notice.event, "overflow"] += 1
+            self.runs[notice.event, "overflow"] += 1
             return
         waiting.append(self._occasion(notice.event, notice.detail))
         if lane not in self._lanes:
             self._lanes[lane] = asyncio.create_task(self._work(lane), name=f"hooks {lane}")
 
     def _occasion(self, event: str, detail: dict[str, Any]) -> Occasion:
-        config = self._agent.config
+        config = self._config
         at = timestamp(now_ms())
         return Occasion(event, config.name, config.region, config.swarm, at, detail)
 
@@ -78,7 +80,7 @@ class HookRunner:
         began = time.monotonic()
         status: Literal["done", "failed"]
         try:
-            status, message = "done", await perform(self._agent, action, occasion)
+            status, message = "done", await perform(self._driver, action, occasion)
         except ActionFailed as failed:
             status, message = "failed", str(failed)
         except Exception as error:  # noqa: BLE001 - a defect in an action must not end its lane
@@ -93,13 +95,13 @@ class HookRunner:
             at=occasion.at,
         )
         self.outcomes.append(outcome)
-        self._agent.metrics.hook_runs[occasion.event, status] += 1
+        self.runs[occasion.event, status] += 1
         _log.log(
             logging.INFO if status == "done" else logging.WARNING,
             "hook %s",
             status,
             extra={
-                "agent": self._agent.config.name,
+                "agent": self._config.name,
                 "event": outcome.event,
                 "action": outcome.action,
                 "output": message,

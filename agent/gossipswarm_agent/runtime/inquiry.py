@@ -11,18 +11,14 @@ import asyncio
 import socket
 import time
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 
-from gossipswarm_agent.core.clock import milliseconds
-from gossipswarm_agent.runtime.families import program_version
+from gossipswarm_agent.core.membership.membership import Member, Membership
 from gossipswarm_agent.runtime.ports import bind_sender
-from gossipswarm_agent.runtime.reaching import Figures, Here
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.core.membership.membership import Member
-    from gossipswarm_agent.runtime.agent import Agent
+from gossipswarm_agent.runtime.reaching import Figures, Here, Reaching
+from gossipswarm_agent.runtime.transport import Transport
 
 PATIENCE_SECONDS: Final = 1.0
 AGAIN_SECONDS: Final = 0.2
@@ -30,9 +26,6 @@ AGAIN_SECONDS: Final = 0.2
 ARRIVAL_SECONDS: Final = 0.05
 """Before somebody is asked again who lacks writes that others have."""
 FRESH_SECONDS: Final = 1.0
-_TEXT_LIMIT: Final = 200
-"""Characters of a reason: an answer has to fit into a datagram."""
-_KEYS_LIMIT: Final = 16
 
 
 class Heard(msgspec.Struct, frozen=True):
@@ -51,38 +44,16 @@ class Answers(msgspec.Struct, frozen=True):
 
 
 class Inquiry:
-    """Questions of one agent, and its answers to those of others."""
+    """Questions of one agent."""
 
-    def __init__(self, agent: Agent) -> None:
-        self._agent = agent
-        self._transport = agent.transport
+    def __init__(self, membership: Membership, transport: Transport, reaching: Reaching) -> None:
+        self._membership = membership
+        self._transport = transport
+        self._reaching = reaching
         self._heard: dict[str, Heard] = {}
         self._asked_at = float("-inf")
         self._late: Mapping[str, Member] = {}
         self._turn = asyncio.Lock()
-        self._transport.reaching.figures = self.own
-
-    def own(self) -> Figures:
-        """What this agent says of itself."""
-        agent = self._agent
-        node, state, trouble = agent.node, agent.node.state, agent.driver.commits.trouble
-        behind, drops = agent.behind, self._transport.drops
-        return Figures(
-            program_version(),
-            agent.started_ms,
-            agent.ready,
-            None if behind is None else behind[:_TEXT_LIMIT],
-            state.state_hash,
-            milliseconds(state.clock.last),
-            node.membership.size,
-            node.parameters.version,
-            node.parameters.degraded,
-            tuple(agent.keys.ids()[:_KEYS_LIMIT]),
-            (drops.by or "somebody")[:_TEXT_LIMIT] if drops else None,
-            None if trouble is None else str(trouble)[:_TEXT_LIMIT],
-        )
-
-    # --- asking -----------------------------------------------------------------------------------
 
     async def ask(self) -> Answers:
         """How everybody is, this agent included."""
@@ -90,15 +61,15 @@ class Inquiry:
             if time.monotonic() - self._asked_at >= FRESH_SECONDS:
                 await self._ask_all()
                 self._asked_at = time.monotonic()
-            own = {self._agent.config.name: Heard(self.own(), time.monotonic())}
+            own = {self._transport.name: Heard(self._reaching.figures(), time.monotonic())}
             return Answers(self._heard | own, self._late)
 
     async def _ask_all(self) -> None:
-        membership, outbound = self._agent.node.membership, self._transport.drops.outbound
+        membership, outbound = self._membership, self._transport.drops.outbound
         live = {member.name: member for member in membership.live()}
         self._heard = {name: heard for name, heard in self._heard.items() if name in live}
         self._late = {}
-        own = self.own()
+        own = self._reaching.figures()
         asked = {
             name: member
             for name, member in live.items()
@@ -106,7 +77,7 @@ class Inquiry:
         }
         if not asked:
             return
-        sock = bind_sender(self._agent.config.host)
+        sock = bind_sender(self._transport.host)
         try:
             async with asyncio.timeout(PATIENCE_SECONDS):
                 await self._hear(sock, asked)
@@ -145,4 +116,4 @@ class Inquiry:
             if answer.figures and missing.pop(answer.sender, None) is not None:
                 self._heard[answer.sender] = Heard(answer.figures, time.monotonic())
 
-        await self._transport.reaching.ask(sock, missing.values, take, AGAIN_SECONDS, asks=True)
+        await self._reaching.ask(sock, missing.values, take, AGAIN_SECONDS, asks=True)

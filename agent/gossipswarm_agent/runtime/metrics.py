@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator
 from itertools import combinations
 from typing import TYPE_CHECKING, Final
@@ -10,11 +9,8 @@ from typing import TYPE_CHECKING, Final
 from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 
-from gossipswarm_agent.core.effects import Notify
 from gossipswarm_agent.edge.attended import file_states
 from gossipswarm_agent.runtime.families import (
-    SPREAD_SECONDS,
-    SYNC_SECONDS,
     Histogram,
     build_info,
     counter,
@@ -33,8 +29,6 @@ _LABELLED: Final[dict[str, tuple[str, tuple[str, ...], str]]] = {
 }
 """Prefixes of the core's counters that are one metric with labels each."""
 _HOPS: Final = range(17)
-_THRESHOLDS_LIMIT: Final = 16
-"""The threshold is a setting: it must not make labels without end."""
 
 
 class Metrics(Collector):
@@ -42,31 +36,13 @@ class Metrics(Collector):
 
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
-        self.convergence: dict[str, Histogram] = {}
-        """By threshold: seconds until that share of the agents held a traced write."""
-        self.detection = Histogram(SPREAD_SECONDS)
-        self.healing = Histogram(SPREAD_SECONDS)
-        self.fsync = Histogram(SYNC_SECONDS)
-        self.hook_runs: defaultdict[tuple[str, ...], int] = defaultdict(int)
-        """Hook actions by event and outcome."""
-
-    def observe_convergence(self, threshold: float, seconds: float) -> None:
-        """A traced write reached this share of the agents."""
-        name = f"{threshold:g}"
-        if name in self.convergence or len(self.convergence) < _THRESHOLDS_LIMIT:
-            self.convergence.setdefault(name, Histogram(SPREAD_SECONDS)).observe(seconds)
-
-    def observe_notice(self, notice: Notify) -> None:
-        """Something notable happened."""
-        if notice.event == "region-cut":
-            self.detection.observe(notice.detail["detection_ms"] / 1000)
 
     def collect(self) -> Iterator[Metric]:
         """Everything, as of now."""
         yield from self._replication()
         yield from self._network()
         yield from self._members()
-        yield from self._durations()
+        yield from self._agent.durations.collect()
         yield from self._process()
         yield from self._agent.projector.collect()
         yield from self._edges()
@@ -145,23 +121,6 @@ class Metrics(Collector):
         cuts = {pair: not node.regions.linked(*pair) for pair in pairs}
         yield gauge("region_cut", "1 while two regions cannot hear each other.", cuts, "a", "b")
 
-    def _durations(self) -> Iterator[Metric]:
-        yield histogram(
-            "convergence_seconds",
-            "Time until this share of the agents held a traced write of this agent.",
-            self.convergence,
-            "threshold",
-        )
-        yield histogram(
-            "cut_detection_seconds",
-            "Silence until a cut between regions was declared.",
-            self.detection,
-        )
-        yield histogram(
-            "heal_seconds", "Time until regions that met again held the same.", self.healing
-        )
-        yield histogram("journal_fsync_seconds", "Duration of the journal's syncs.", self.fsync)
-
     def _edges(self) -> Iterator[Metric]:
         edges = self._agent.edges
         behind = sum(edge.vector is not None for edge in edges)
@@ -209,6 +168,6 @@ class Metrics(Collector):
         )
         yield counter("defects", "Events that met a bug; the log has them.", agent.driver.defects)
         yield counter(
-            "hook_actions", "Actions of hooks, by outcome.", self.hook_runs, "event", "outcome"
+            "hook_actions", "Actions of hooks, by outcome.", agent.hooks.runs, "event", "outcome"
         )
         yield build_info(agent.config)

@@ -13,7 +13,7 @@ import secrets
 import socket
 import time
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 import msgspec
 
@@ -24,9 +24,7 @@ from gossipswarm_agent.runtime.admission import PREFIX_BYTES
 from gossipswarm_agent.runtime.keyring import Rejected
 from gossipswarm_agent.runtime.ports import bind_sender
 from gossipswarm_agent.runtime.streams import LENGTH_BYTES
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.runtime.transport import Transport
+from gossipswarm_agent.runtime.transport import Transport
 
 PROBE_SECONDS: Final = 0.8
 SENDS: Final = 3
@@ -79,16 +77,17 @@ decode_here: Final = msgspec.msgpack.Decoder(Here).decode
 class Reaching:
     """Probes of one agent, and its answers to those of others."""
 
-    def __init__(self, transport: Transport) -> None:
-        self.figures: Callable[[], Figures | None] = lambda: None
+    def __init__(self, transport: Transport, figures: Callable[[], Figures]) -> None:
+        self.figures = figures
         """What this agent says of itself to those who ask."""
         self._transport = transport
         # One at a time: all of them read from the socket that gossip leaves from.
         self._turn = asyncio.Lock()
+        transport.answer_probes(self._answer, self._here)
 
     # --- answering --------------------------------------------------------------------------------
 
-    def answer(self, inbound: Inbound) -> bytes | None:
+    def _answer(self, inbound: Inbound) -> bytes | None:
         """What to send back to an authenticated frame of hop 0; None if it is no probe, or from beyond a cut."""
         try:
             knock = _decode_knock(inbound.frame.body)
@@ -96,9 +95,9 @@ class Reaching:
             return None
         if knock.region in self._transport.drops.inbound:
             return None
-        return self.here(knock.nonce, self.figures() if knock.asks else None)
+        return self._here(knock.nonce, self.figures() if knock.asks else None)
 
-    def here(self, nonce: bytes, figures: Figures | None = None) -> bytes:
+    def _here(self, nonce: bytes, figures: Figures | None = None) -> bytes:
         """The answer to who sent this nonce."""
         return self._framed(Here(self._transport.name, nonce, figures))
 

@@ -15,20 +15,18 @@ import asyncio
 import logging
 import random
 import time
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable
+from typing import Any, Final
 
 from gossipswarm_agent.core import paths
 from gossipswarm_agent.core.effects import Notify
 from gossipswarm_agent.core.errors import WriteRefused
 from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.core.store import schemas
+from gossipswarm_agent.runtime.driver import Driver
 from gossipswarm_agent.runtime.partitions import HISTORY_KEPT, Partition
 from gossipswarm_agent.runtime.tasks import end
 from gossipswarm_agent.runtime.times import timestamp
-
-if TYPE_CHECKING:
-    from gossipswarm_agent.runtime.agent import Agent
-
 
 METRICS_KEY: Final = "$swarm.memory.coordination/gossip/metrics"
 HISTORY_KEY: Final = "$swarm.memory.coordination/gossip/partition-history"
@@ -51,8 +49,11 @@ _log = logging.getLogger(__name__)
 class Recorder:
     """One agent's part in the swarm's records."""
 
-    def __init__(self, agent: Agent) -> None:
-        self._agent = agent
+    def __init__(self, driver: Driver, announce: Callable[[Notify], None]) -> None:
+        self._driver = driver
+        self._node = driver.node
+        self._name = driver.node.identity.name
+        self._announce = announce
         self._loop = asyncio.get_running_loop()
         self._is_recorder = False
         self._look_at = 0.0
@@ -60,15 +61,15 @@ class Recorder:
         """Key to the value that waits to be written there."""
         self._writers: dict[str, asyncio.Task[None]] = {}
         self._closed = False
-        agent.subscribe(self._heard)
 
     # --- convergence ------------------------------------------------------------------------------
 
-    def _heard(self, notice: Notify) -> None:
+    def hear(self, notice: Notify) -> None:
+        """Something notable happened."""
         if notice.event != "convergence-reached":
             return
         origin, _, sequence = notice.detail["dot"].rpartition(":")
-        report = self._agent.node.receipts.report((origin, int(sequence)))
+        report = self._node.receipts.report((origin, int(sequence)))
         if report is None or report.duration_ms is None:
             return
         reached = next((r.round for r in report.rounds if r.share >= report.threshold), 0)
@@ -76,14 +77,14 @@ class Recorder:
             "convergence_rounds": reached,
             "convergence_time_ms": round(report.duration_ms, 3),
             "agents_count": report.agents,
-            "fanout": self._agent.node.settings.fanout,
+            "fanout": self._node.settings.fanout,
             "timestamp": timestamp(report.started_ms),
-            "recorded_by": self._agent.config.name,
+            "recorded_by": self._name,
         }
         if self._recording():
             self._write(METRICS_KEY, figures)
         else:
-            self._write(f"{REPORTS_KEY}.{paths.escape(self._agent.config.name)}", figures)
+            self._write(f"{REPORTS_KEY}.{paths.escape(self._name)}", figures)
 
     def changed(self, keys: tuple[str, ...]) -> None:
         """Leaves changed: the recorder looks for what origins report."""
@@ -96,8 +97,8 @@ class Recorder:
                 self._take_report(key)
 
     def _take_report(self, key: str) -> None:
-        report = self._agent.read(key)
-        held = self._agent.read(METRICS_KEY)
+        report = self._node.read(key)
+        held = self._node.read(METRICS_KEY)
         if report is None or not isinstance(report.value, dict):
             return
         newest = held.value.get("timestamp", "") if held and isinstance(held.value, dict) else ""
@@ -110,15 +111,15 @@ class Recorder:
         """A partition is over and made up for."""
         if not self._recording() or partition.end_ms is None:
             return
-        held = self._agent.read(HISTORY_KEY)
+        held = self._node.read(HISTORY_KEY)
         entries = list(held.value) if held is not None and isinstance(held.value, list) else []
-        entries.append({**partition.record(), "recorded_by": self._agent.config.name})
+        entries.append({**partition.record(), "recorded_by": self._name})
         self._write(HISTORY_KEY, entries[-HISTORY_KEPT:])
         self._tell_violations()
 
     def _tell_violations(self) -> None:
         """What was as its schema says on either side may not be so together."""
-        reader = self._agent.state.reader
+        reader = self._node.state.reader
         for key in list(schemas.keys(reader)):
             try:
                 found = schemas.violations(reader, key)
@@ -128,7 +129,7 @@ class Recorder:
             if found:
                 first = {"key": key, "path": found[0].path, "reason": found[0].reason}
                 _log.warning("a value is not what its schema says", extra=first)
-                self._agent.announce(Notify("schema-violated", {**first, "count": len(found)}))
+                self._announce(Notify("schema-violated", {**first, "count": len(found)}))
 
     # --- who records, and when --------------------------------------------------------------------
 
@@ -138,12 +139,12 @@ class Recorder:
 
     def _look(self) -> None:
         self._look_at = self._loop.time() + LOOK_SECONDS
-        node = self._agent.node
+        node = self._node
         regions = node.membership.regions()
         first = min(regions, default=None)
         relays = node.regions.relays(first) if first is not None else ()
         chosen = min((relay.name for relay in relays), default=None)
-        self._is_recorder = chosen == self._agent.config.name
+        self._is_recorder = chosen == self._name
 
     def _write(self, key: str, value: Any) -> None:
         if self._closed:
@@ -161,7 +162,7 @@ class Recorder:
                     break
                 mutation = Mutation("leaf", key, self._due.pop(key))
                 try:
-                    await self._agent.write([mutation], system=True)
+                    await self._driver.write([mutation], system=True)
                 except WriteRefused as refused:
                     _log.debug("cannot record", extra={"key": key, "reason": refused.reason})
                 await asyncio.sleep(QUIET_SECONDS)
@@ -174,10 +175,10 @@ class Recorder:
         Where many write, their agents wake one after the other, and the first spares the others their turn:
         any number of origins costs the swarm hardly more writes than one does.
         """
-        node = self._agent.node
+        node = self._node
         waited = False
         while True:
-            held = self._agent.read(METRICS_KEY)
+            held = self._node.read(METRICS_KEY)
             if held is not None and held.value["timestamp"] >= self._due[key]["timestamp"]:
                 return False
             age = time.time() - held.updated_ms / 1000 if held is not None else QUIET_SECONDS

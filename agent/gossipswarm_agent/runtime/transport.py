@@ -18,7 +18,6 @@ from gossipswarm_agent.runtime.datagrams import LARGEST_DATAGRAM, Datagrams
 from gossipswarm_agent.runtime.drops import DropList, InboundFilter
 from gossipswarm_agent.runtime.keyring import HEADER_BYTES, TAG_BYTES, Keyring
 from gossipswarm_agent.runtime.ports import GossipSockets
-from gossipswarm_agent.runtime.reaching import Reaching
 from gossipswarm_agent.runtime.stream_server import StreamServer
 from gossipswarm_agent.runtime.streams import Hello, Streams
 from gossipswarm_agent.runtime.times import now_ms
@@ -65,11 +64,7 @@ class Transport:
         self.counters = self._admission.counters
         self.streams = Streams(local, host, region, keyring, self.counters)
         self.datagrams = Datagrams(sockets.udp, host, self._admission)
-        self.reaching = Reaching(self)
-        """Probes of other agents, and answers to theirs."""
-        self.datagrams.answer = self.reaching.answer
         self._stream_server = StreamServer(self._admission)
-        self._stream_server.answer = self.reaching.here
         self._stream_server.refuses = self._refuses
         self._limit = min(datagram_limit, LARGEST_DATAGRAM)
         self._rng = rng
@@ -83,6 +78,12 @@ class Transport:
         """Accept streams; datagrams are received from the construction on."""
         await self._stream_server.start(self._sockets.tcp)
         self._schedule_rotation()
+
+    def answer_probes(
+        self, by_datagram: Callable[[Inbound], bytes | None], by_stream: Callable[[bytes], bytes]
+    ) -> None:
+        """Send back what these make of a probe's frame, or of its nonce."""
+        self.datagrams.answer, self._stream_server.answer = by_datagram, by_stream
 
     # --- sending and receiving --------------------------------------------------------------------
 

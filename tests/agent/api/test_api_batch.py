@@ -141,7 +141,7 @@ async def test_lines_that_arrive_together_share_a_commit(tmp_path):
 
 
 async def test_degraded_agents_refuse_every_line(agent):
-    agent.agent.degrade(True)
+    agent.agent.driver.degrade(True)
     acks = await _batch(agent, _lines(*({"key": f"k{n}", "value": n, "id": n} for n in range(300))))
     assert [ack["id"] for ack in acks] == list(range(300))
     assert {ack["error"]["reason"] for ack in acks} == {"degraded"}

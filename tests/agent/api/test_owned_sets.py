@@ -184,7 +184,7 @@ async def test_ten_thousand_keys_are_one_write(agent):
 
 
 async def test_degraded_agents_take_no_sets(agent):
-    agent.agent.degrade(True)
+    agent.agent.driver.degrade(True)
     assert (await agent.ask("PUT", "/v1/sets/web", {"a": 1})).reason == "degraded"
 
 

@@ -14,6 +14,7 @@ from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.edge import edge as edges
 from gossipswarm_agent.edge import frames
 from gossipswarm_agent.edge.attended import file_states
+from gossipswarm_agent.edge.metrics import Metrics
 from gossipswarm_agent.project.projections import parse_projections
 from gossipswarm_agent.runtime.config import Seed
 from support.agent.application import application
@@ -35,7 +36,7 @@ async def test_edge_writes_files_and_shows_trials(tmp_path: Path):
     async with one_agent() as agent, edge_of(agent, prefixes=["app"], **project(file)) as served:
         await until(lambda: served.edge.unreadiness is None)
         assert shows(file, {})
-        assert [each.name for each in served.edge.metrics.collect() if "projection" in each.name]
+        assert [each.name for each in Metrics(served.edge).collect() if "projection" in each.name]
         await agent.put("app", {"ttl": 60, "size": 1})
         await agent.put("canary.us-east.app.ttl", 5)
         await until(lambda: shows(file, {"ttl": 5, "size": 1}))

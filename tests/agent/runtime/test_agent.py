@@ -31,7 +31,7 @@ async def test_writes_reach_every_agent() -> None:
     async with swarm(["us-east", "us-west", "eu-central"]) as agents:
         value = {"ttl": 1, "flags": {"new": True}, "too large for a datagram": "x" * 300_000}
         [result] = await agents[0].write(put("app.config", value), traced=True)
-        reached = await agents[0].wait_converged(result.dot, 1.0, SECONDS)
+        reached = await agents[0].driver.wait_converged(result.dot, 1.0, SECONDS)
         assert (reached.converged, reached.received) == (True, 3)
         for agent in agents:
             reading = agent.read("app.config")
@@ -40,7 +40,7 @@ async def test_writes_reach_every_agent() -> None:
 
         agents[0].transport.reset_peers()
         [result] = await agents[0].write(put("k", 1), traced=True)
-        assert (await agents[0].wait_converged(result.dot, 1.0, SECONDS)).converged
+        assert (await agents[0].driver.wait_converged(result.dot, 1.0, SECONDS)).converged
 
 
 async def test_waiting_for_convergence_times_out() -> None:
@@ -49,8 +49,8 @@ async def test_waiting_for_convergence_times_out() -> None:
     async with swarm(["us-east", "us-east", "us-east"], settings=patient) as agents:
         await agents[2].stop(leave=False)
         [result] = await agents[0].write(put("k", 1), traced=True)
-        assert (await agents[0].wait_converged(result.dot, 0.6, SECONDS)).converged
-        reached = await agents[0].wait_converged(result.dot, 1.0, 0.1)
+        assert (await agents[0].driver.wait_converged(result.dot, 0.6, SECONDS)).converged
+        reached = await agents[0].driver.wait_converged(result.dot, 1.0, 0.1)
         assert not reached.converged
         assert reached.missing == ["agent-2"]
 
@@ -80,10 +80,10 @@ async def test_writes_with_one_request_id_are_one_write(tmp_path: Path) -> None:
         assert results[0] == results[1] == await agent.write(put("k", 1), request_id="x")
         assert (agent.read("k").version, agent.node.state.sequence) == (1, 1)
 
-        agent.degrade(True)
+        agent.driver.degrade(True)
         with pytest.raises(WriteRefused, match="degraded"):
             await agent.write(put("k", 2), request_id="y")
-        agent.degrade(False)
+        agent.driver.degrade(False)
         await agent.write(put("k", 2), request_id="y")
         assert (agent.read("k").value, agent.read("k").version) == (2, 2)
 

@@ -48,7 +48,7 @@ async def test_a_stalled_process_declares_nobody_dead() -> None:
             agent.subscribe(lambda notice: events.append(notice.event))
         time.sleep(1.2)  # noqa: ASYNC251 - stalls all of them
         [result] = await agents[0].write(put("k", 1), traced=True)
-        assert (await agents[0].wait_converged(result.dot, 1.0, SECONDS)).converged
+        assert (await agents[0].driver.wait_converged(result.dot, 1.0, SECONDS)).converged
         # Longer than the suspicion timeout.
         await asyncio.sleep(1.5)
         assert [event for event in events if event in ("member-down", "region-cut")] == []

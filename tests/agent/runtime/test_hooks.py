@@ -141,7 +141,7 @@ async def test_http_hooks_retry_temporary_errors(
         [outcome] = await agent.hooks.run("conflict", {})
         assert (len(requests), outcome.status) == (requested, status)
         assert message in outcome.message
-        assert agent.metrics.hook_runs == {("conflict", status): 1}
+        assert agent.hooks.runs == {("conflict", status): 1}
 
 
 async def test_programs_get_the_event_but_no_secrets(tmp_path: Path, monkeypatch) -> None:
@@ -200,6 +200,6 @@ async def test_hanging_hooks_never_delay_the_agent(tmp_path: Path) -> None:
             happen(agent, "conflict", number=number)
         for number in range(20):
             await agent.write(put(f"k{number}", number))
-        overflow = agent.metrics.hook_runs[("conflict", "overflow")]
+        overflow = agent.hooks.runs[("conflict", "overflow")]
         assert overflow >= 200 - hooks_module.WAITING_LIMIT - 1
         # Stopping waits for no hook, either.

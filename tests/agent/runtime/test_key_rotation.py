@@ -123,7 +123,7 @@ async def test_keys_are_rotated_while_agents_run() -> None:
 
         async def reaches_all(agent: Agent) -> None:
             [result] = await agent.write(put("k", os.urandom(4).hex()), traced=True)
-            assert (await agent.wait_converged(result.dot, 1.0, SECONDS)).converged
+            assert (await agent.driver.wait_converged(result.dot, 1.0, SECONDS)).converged
 
         for agent in agents:
             agent.keys.install(text_of(NEW))

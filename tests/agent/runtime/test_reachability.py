@@ -14,7 +14,7 @@ from support.waiting import until
 
 
 async def ways(source: Agent, target: Agent) -> dict[str, bool]:
-    flows = await source.transport.reaching.probe((HOST, target.node.identity.port))
+    flows = await source.reaching.probe((HOST, target.node.identity.port))
     assert all((flow.rtt_ms is not None) == flow.open for flow in flows if flow.kind == "udp")
     return {f"{flow.age} {flow.kind}": flow.open for flow in flows}
 
@@ -24,7 +24,7 @@ async def test_probes_try_new_and_existing_connections(monkeypatch) -> None:
     async with peers(3) as (one, other, third):
         one.send(other, b"\x91" + b"x" * 5000)
         await until(lambda: other.inbound)
-        probe = one.transport.reaching.probe
+        probe = one.reaching.probe
         probed = [other, third, other, third]  # at once: they take turns
         for flows in await asyncio.gather(*(probe(peer.address) for peer in probed)):
             assert {(f.kind, f.age) for f in flows if f.open} >= {
@@ -64,4 +64,4 @@ async def can_reach(source: Agent, target: Agent) -> bool:
 async def test_other_swarms_and_closed_ports_do_not_answer() -> None:
     async with peers(1) as (one,), peers(1, swarm="other") as (other,):
         for address in (other.address, (HOST, free_port())):
-            assert not any(f.open for f in await one.transport.reaching.probe(address))
+            assert not any(f.open for f in await one.reaching.probe(address))

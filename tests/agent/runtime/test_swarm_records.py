@@ -10,6 +10,7 @@ from gossipswarm_agent.core.effects import Notify
 from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.runtime import partitions, records
 from gossipswarm_agent.runtime.drops import DropList
+from gossipswarm_agent.runtime.metrics import Metrics
 from gossipswarm_agent.runtime.records import HISTORY_KEY, METRICS_KEY
 from support import ROOT
 from support.agent.agents import drop_regions, put, samples, swarm
@@ -92,7 +93,7 @@ async def test_values_that_break_a_schema_only_together_are_told(monkeypatch) ->
 async def test_metrics_are_exported_and_documented(tmp_path) -> None:
     async with swarm(["us-east", "us-west"], tmp_path) as (east, west):
         [result] = await east.write(put("app.config", {"x": 1, "y": 2}), traced=True)
-        await east.wait_converged(result.dot, 1.0, SECONDS)
+        await east.driver.wait_converged(result.dot, 1.0, SECONDS)
         values, received = samples(east), samples(west)
         assert values["gossipswarm_convergence_seconds_count"][("1",)] == 1
         assert values["gossipswarm_journal_fsync_seconds_count"][()] >= 1
@@ -105,7 +106,7 @@ async def test_metrics_are_exported_and_documented(tmp_path) -> None:
 
         families = {
             family.name.removeprefix("gossipswarm_"): family.type
-            for family in text_string_to_metric_families(generate_latest(east.metrics).decode())
+            for family in text_string_to_metric_families(generate_latest(Metrics(east)).decode())
         }
         assert families.keys() >= PROMISED
         page = (ROOT / "docs/agent.md").read_text()

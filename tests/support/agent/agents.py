@@ -17,6 +17,7 @@ from gossipswarm_agent.core.events import Mutation
 from gossipswarm_agent.runtime.agent import Agent
 from gossipswarm_agent.runtime.config import AgentConfig, Seed
 from gossipswarm_agent.runtime.drops import DropList
+from gossipswarm_agent.runtime.metrics import Metrics
 from support.agent.loopback import HOST, KEY
 from support.waiting import until
 
@@ -89,7 +90,7 @@ async def meet(agents: Sequence[Agent]) -> None:
 def samples(agent: Agent) -> dict[str, dict[tuple[str, ...], float]]:
     """Its metrics, by name and label values."""
     found: dict[str, dict[tuple[str, ...], float]] = {}
-    for family in text_string_to_metric_families(generate_latest(agent.metrics).decode()):
+    for family in text_string_to_metric_families(generate_latest(Metrics(agent)).decode()):
         for sample in family.samples:
             found.setdefault(sample.name, {})[tuple(sample.labels.values())] = sample.value
     return found

@@ -10,6 +10,7 @@ from gossipswarm_agent.core.effects import Send
 from gossipswarm_agent.core.wire.frames import Address, Frame, Inbound
 from gossipswarm_agent.runtime.keyring import Keyring
 from gossipswarm_agent.runtime.ports import bind_gossip
+from gossipswarm_agent.runtime.reaching import Figures, Reaching
 from gossipswarm_agent.runtime.transport import Transport
 
 KEY = bytes(range(32))
@@ -33,6 +34,9 @@ class Peer:
             datagram_limit=1400,
             rng=random.Random(1),
             rotation_seconds=rotation_seconds,
+        )
+        self.reaching = Reaching(
+            self.transport, lambda: Figures("", 0, True, None, 0, 0, 1, 0, False)
         )
 
     @property

@@ -11,6 +11,7 @@ from typing import Any
 from gossipswarm_agent.project.following import Follower
 from gossipswarm_agent.project.projections import parse_projections
 from gossipswarm_agent.runtime.agent import Agent
+from gossipswarm_agent.runtime.metrics import Metrics
 from support.agent.agents import config_of, running
 
 
@@ -41,7 +42,7 @@ def follower_of(agent: Agent) -> Follower:
 def metric(agent: Agent, name: str, **labels: str) -> float | None:
     """A sample of the first projection."""
     wanted = {"path": agent.config.project[0].path, **labels}
-    samples = [sample for family in agent.metrics.collect() for sample in family.samples]
+    samples = [sample for family in Metrics(agent).collect() for sample in family.samples]
     for sample in samples:
         if (sample.name, sample.labels) == (f"gossipswarm_projection_{name}", wanted):
             return float(sample.value)
