@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from gossipswarm_agent.core.events import Received
 from gossipswarm_agent.core.replication.broadcast import UPLINK
 from gossipswarm_agent.core.replication.receipts import ASK_AFTER
+from gossipswarm_agent.core.replication.relay import STREAM_DATAGRAMS
 from gossipswarm_agent.core.settings import Settings, merge
 from gossipswarm_agent.core.wire.frames import Frame, Inbound
 from gossipswarm_agent.core.wire.messages import Ack, Delta, LinkState, decode, encode
@@ -340,6 +341,19 @@ def test_writes_after_a_burst_wait_for_no_window() -> None:
     world.run(0.3)
     assert all(each.relay.busy for each in world.nodes())
     assert max(seconds_to_all(world, key) for key in "ab") < 0.01
+
+
+@pytest.mark.slow
+def test_busy_write_waits_for_one_window() -> None:
+    world = small_world(1, per_region=50)
+    names, window = list(world.agents), 150 / STREAM_DATAGRAMS
+    for index in range(150):
+        world.write(names[index], f"load.{index}", index, traced=index >= 100)
+        world.run(0.01)
+    world.run(0.5)
+    took = [ms for each in world.nodes() for ms in each.receipts.samples]
+    assert len(took) == 50
+    assert max(took) / 1000 < 1.4 * window
 
 
 def test_one_write_of_many_leaves_is_no_burst() -> None:

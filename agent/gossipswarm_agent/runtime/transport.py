@@ -93,8 +93,8 @@ class Transport:
         sealed = frame.sealed
         if sealed is None:
             sealed = self._seal(frame)
-            if frame.message is not None and len(frame.body) > self._limit:
-                self.keyring.share(frame)  # decoding a large write again would stall the process
+            if frame.message is not None and len(effect.targets) > 1:
+                self.keyring.share(frame)  # no other agent of this process needs to decode it
         data = bytes((min(effect.hop, _LARGEST_HOP), effect.tree)) + sealed
         targets = effect.targets
         if self.drops.outbound:

@@ -14,11 +14,11 @@ from gossipswarm_agent.core.store.resolution import decode_value
 from gossipswarm_agent.core.wire.batch import (
     MAX_COUNT,
     from_rows,
+    leave_out,
     merge,
     pack,
     ranges_of,
     split,
-    take,
     validate,
 )
 from gossipswarm_agent.core.wire.messages import decode, encode
@@ -58,15 +58,15 @@ def test_split_parts_are_valid_and_complete(story: list[Any], limit: int) -> Non
 
 @settings(max_examples=50)
 @given(steps, st.data())
-def test_taking_rows_keeps_their_metadata(story: list[Any], data: Any) -> None:
+def test_leaving_writes_out_keeps_the_metadata_of_the_rest(story: list[Any], data: Any) -> None:
     _, batches = history(story)
     if not batches:
         return
     whole = merge(batches, "relay")
     rows = list(whole.rows)
     chosen = data.draw(st.sets(st.sampled_from([row.dot for row in rows])))
-    part = take(whole, ranges_of((*dot, 1, 1) for dot in sorted(chosen)))
-    assert part.rows == received(part).rows == [row for row in rows if row.dot in chosen]
+    part = leave_out(whole, ranges_of((*dot, 1, 1) for dot in sorted(chosen)))
+    assert part.rows == received(part).rows == [row for row in rows if row.dot not in chosen]
     assert encode(from_rows(rows, "relay")) == encode(whole)
     packed = [row for batch in pack(rows, 300) for row in batch.rows]
     assert list(map(plain, packed)) == list(map(plain, rows))
@@ -75,7 +75,10 @@ def test_taking_rows_keeps_their_metadata(story: list[Any], data: Any) -> None:
 def test_batches_of_one_origin_join_into_one_run() -> None:
     one, two = new_state("one"), new_state("two")
     interleaved = [put(one, "a", 1), put(two, "b", 1), put(one, "c", 1), put(two, "d", 1)]
-    assert merge(interleaved, "relay").runs == [("one/1", 1, 2, 1), ("two/1", 1, 2, 1)]
+    halves = [merge(interleaved[2:], "east"), merge(interleaved[:2], "west")]
+    for merged in merge(interleaved, "relay"), merge(halves, "relay"):
+        assert merged.runs == [("one/1", 1, 2, 1), ("two/1", 1, 2, 1)]
+        assert merged.keys == ["a", "c", "b", "d"]
 
 
 def test_traced_dots_stay_with_their_rows() -> None:

@@ -23,7 +23,7 @@ from gossipswarm_agent.core.effects import Send
 from gossipswarm_agent.core.membership.membership import Member
 from gossipswarm_agent.core.regions.regions import Regions
 from gossipswarm_agent.core.replication.broadcast import CROSSLINK, UPLINK, Broadcast
-from gossipswarm_agent.core.wire.batch import merge, split
+from gossipswarm_agent.core.wire.batch import merge, ranges_of, split, within
 from gossipswarm_agent.core.wire.frames import Address, Frame
 from gossipswarm_agent.core.wire.messages import decode
 from gossipswarm_agent.core.wire.rows import Batch
@@ -44,6 +44,8 @@ BURST_RATE: Final = 5000.0
 an agent more than the rows of a datagram do."""
 LONGEST_WINDOW: Final = 0.2
 """Seconds for which a relay holds rows back at most."""
+CROSSLINK_SECONDS: Final = 0.025
+"""For which it holds them back from other relays at most. That costs one datagram a region, and a write waits for one window, not two."""
 SAVED_WINDOWS: Final = 2
 """Unused windows that a relay may make up for, as in a token bucket: the first writes after a pause wait for nothing."""
 _DECAY: Final = 2.8
@@ -71,14 +73,16 @@ class _Handed(msgspec.Struct):
 
 
 class _Gathered:
-    """Batches of others that wait for the next one of the stream: not passed on, and not applied here either."""
+    """Batches that wait to be merged."""
 
-    __slots__ = ("batches", "hop")
+    __slots__ = ("batches", "due", "hop")
 
     def __init__(self) -> None:
         self.batches: list[Batch] = []
         self.hop = 0
         """The most that any of them took."""
+        self.due = math.inf
+        """When they leave."""
 
     def add(self, batch: Batch, hop: int) -> None:
         self.batches.append(batch)
@@ -95,7 +99,7 @@ class Relay:
         spread: Broadcast,
         datagram_limit: int,
         size: Callable[[], int],
-        absorb: Callable[[Batch, int, str], Batch | None],
+        absorb: Callable[[Batch, int, str, Frame | None], Batch | None],
     ) -> None:
         self._ctx = ctx
         self._size = size
@@ -113,24 +117,22 @@ class Relay:
         self._handed: deque[_Handed] = deque()
         self._avoid: dict[str, float] = {}
         self._heard: dict[str, float] = {}
-        self._own: list[Batch] = []
-        """Batches of this agent that wait for the next one of the stream."""
-        self._near = _Gathered()
-        """Those of the other agents of its region."""
-        self._far: dict[str, _Gathered] = {}
-        """Those of other regions' relays, by region. Their hops do not count for what is said at home, or two relays raise each
-        other's for ever."""
+        self._for_home = _Gathered()
+        """What goes down this relay's tree next, and is applied here then."""
+        self._for_others = _Gathered()
+        """What was written in this region, for the relays of the others. Hops of what came from there do not count for it, or two
+        relays raise each other's for ever."""
         self._gathered: dict[str, int] = {}
         """Origin to the last of its writes among all these."""
         self._pending_bytes = 0
-        self._flush_at = math.inf
         self._window_from = -math.inf
         """When the last batch left, or earlier by the windows that were not used."""
 
     @property
     def deadline(self) -> float:
         """When ``tick`` is next needed."""
-        return min(self._flush_at, self._handed[0].due if self._handed else math.inf)
+        echo = self._handed[0].due if self._handed else math.inf
+        return min(self._for_home.due, self._for_others.due, echo)
 
     @property
     def busy(self) -> bool:
@@ -165,10 +167,9 @@ class Relay:
         if relay is None:
             return False
         if relay.name == self._ctx.name:
-            self._own.append(batch)
-            self._wait(len(frame.body))
-            return True
-        self._hand(batch, frame, relay, attempts=1)
+            self.gather(batch, len(frame.body), 0, self._ctx.region)
+        else:
+            self._hand(batch, frame, relay, attempts=1)
         return True
 
     def _hand(self, batch: Batch, frame: Frame, relay: Member, attempts: int) -> None:
@@ -211,25 +212,38 @@ class Relay:
         It is applied here with all others of the next batch: one by one, each write of a busy region would cost as much as
         twenty do together.
         """
-        gathered = self._gathered
-        for origin, first, _, _ in batch.runs:
-            if first <= gathered.get(origin, 0):
-                self._flush()  # or a dot could be in one batch twice
-                break
-        for origin, first, dots, _ in sorted(batch.runs):
-            gathered[origin] = first + dots - 1
-        is_near = region == self._ctx.region
-        (self._near if is_near else self._far.setdefault(region, _Gathered())).add(batch, hop)
+        if self._is_gathered(batch):
+            self._flush()  # or a dot would be in one batch twice
+        for origin, first, dots, _ in batch.runs:
+            self._gathered[origin] = max(self._gathered.get(origin, 0), first + dots - 1)
+        self._for_home.add(batch, hop)
+        if region == self._ctx.region:
+            if not self._for_others.batches:
+                self._for_others.due = self._ctx.now.mono + CROSSLINK_SECONDS
+            self._for_others.add(batch, hop)
+        elif relays := self._relays_beyond(region):
+            # Only what is new here: relays whose views differ could hand it round in a circle.
+            fresh = self._absorb(batch, hop, batch.sender, None)
+            if fresh is not None:
+                self._hand_on([fresh], relays, hop)
         self._wait(size)
+
+    def _is_gathered(self, batch: Batch) -> bool:
+        """Whether one of its writes waits here already."""
+        for origin, first, _, _ in batch.runs:
+            if first <= self._gathered.get(origin, 0):
+                ranges = ranges_of(batch.runs)
+                return any(within(each.runs, ranges) for each in self._for_home.batches)
+        return False
 
     def _wait(self, size: int) -> None:
         before = self._pending_bytes
         self._pending_bytes += size
         if self._pending_bytes >= BURST_BYTES:
             self._flush()
-        elif self._flush_at == math.inf or before < self._limit <= self._pending_bytes:
+        elif self._for_home.due == math.inf or before < self._limit <= self._pending_bytes:
             due = max(self._ctx.now.mono, self._window_from + self._window())
-            self._flush_at = min(self._flush_at, due)
+            self._for_home.due = min(self._for_home.due, due)
 
     def _window(self) -> float:
         """Seconds between two batches of the stream."""
@@ -243,8 +257,10 @@ class Relay:
     def tick(self) -> None:
         """Send the window's batch; take back what no relay returned."""
         now = self._ctx.now.mono
-        if self._flush_at <= now:
+        if self._for_home.due <= now:
             self._flush()
+        if self._for_others.due <= now:
+            self._flush_to_others()
         lost: list[_Handed] = []
         while self._handed and self._handed[0].due <= now:
             lost.append(self._handed.popleft())
@@ -272,26 +288,25 @@ class Relay:
     def _flush(self) -> None:
         now, window = self._ctx.now.mono, self._window()
         self._window_from = min(now, max(now - SAVED_WINDOWS * window, self._window_from + window))
-        own, near, far = self._own, self._near, self._far
-        self._own, self._near, self._far = [], _Gathered(), {}
+        self._flush_to_others()
+        gathered, self._for_home = self._for_home, _Gathered()
         self._gathered.clear()
         self._pending_bytes = 0
-        self._flush_at = math.inf
-        crossing, hop = own + self._apply(near), near.hop
-        staying: list[Batch] = []
-        frames = self._frames(crossing)
-        self._hand_on(frames, self._relays_beyond(self._ctx.region), hop)
-        for region, gathered in far.items():
-            found = self._apply(gathered)
-            if found and (relays := self._relays_beyond(region)):
-                self._hand_on(self._frames(found), relays, gathered.hop)
-            staying += found
-            hop = max(hop, gathered.hop)
-        if staying:
-            frames = self._frames(crossing + staying)
+        merged = merge(gathered.batches, self._ctx.name)
+        frames = [Frame(body) for body in split(merged, self._limit)]
+        whole = frames[0] if len(frames) == 1 else None
+        if whole is not None:
+            whole.message, whole.is_valid = merged, True
+        self._absorb(merged, gathered.hop, gathered.batches[-1].sender, whole)
+        # Also what was known here: what is in transit was applied when it came.
         for frame in frames:
-            self._spread.send_home(frame, hop + 1)
+            self._spread.send_home(frame, gathered.hop + 1)
         self._ctx.count("relay_batches", len(frames))
+
+    def _flush_to_others(self) -> None:
+        gathered, self._for_others = self._for_others, _Gathered()
+        if gathered.batches and (relays := self._relays_beyond(self._ctx.region)):
+            self._hand_on(gathered.batches, relays, gathered.hop)
 
     def _relays_beyond(self, origin: str) -> tuple[Address, ...]:
         """Of the regions that ours hands on to what comes from this one."""
@@ -299,20 +314,10 @@ class Relay:
         regions = [each for each in self._regions.next_regions(origin) if each not in closed]
         return tuple(relay.address for relay in map(self._choose, regions) if relay is not None)
 
-    def _hand_on(self, frames: list[Frame], relays: tuple[Address, ...], hop: int) -> None:
-        if relays:
-            self._ctx.effects += [Send(relays, frame, hop + 1, CROSSLINK) for frame in frames]
-
-    def _apply(self, gathered: _Gathered) -> list[Batch]:
-        """What was gathered as one batch, without what this agent had already."""
-        if not gathered.batches:
-            return []
-        merged = merge(gathered.batches, self._ctx.name)
-        fresh = self._absorb(merged, gathered.hop, gathered.batches[-1].sender)
-        return [] if fresh is None else [fresh]
+    def _hand_on(self, batches: list[Batch], relays: tuple[Address, ...], hop: int) -> None:
+        frames = self._frames(batches)
+        self._ctx.effects += [Send(relays, frame, hop + 1, CROSSLINK) for frame in frames]
 
     def _frames(self, batches: list[Batch]) -> list[Frame]:
-        if not batches:
-            return []
         merged = merge(batches, self._ctx.name)
         return [Frame(body) for body in split(merged, self._limit)]

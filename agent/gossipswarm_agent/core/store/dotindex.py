@@ -69,7 +69,7 @@ class DotIndex:
             latest = {
                 (row.key, row.dot): row  # once, however often it came
                 for runs, rows in self._latest
-                for row in cut(rows, within(runs, ranges)[1])
+                for row in cut(rows, within(runs, ranges))
             }
             return list(latest.values())
         found: list[Row] = []

@@ -35,10 +35,7 @@ from gossipswarm_agent.core.store.resolution import Policies
 from gossipswarm_agent.core.store.store import Store
 from gossipswarm_agent.core.store.tombstones import Tombstones
 from gossipswarm_agent.core.store.versions import VersionVector
-from gossipswarm_agent.core.wire.batch import (
-    from_rows,
-    take,
-)
+from gossipswarm_agent.core.wire.batch import from_rows, leave_out
 from gossipswarm_agent.core.wire.messages import (
     UNREADABLE,
     Delta,
@@ -88,7 +85,7 @@ class State:
         """Apply own writes that are as durable as was asked; the leaves that changed."""
         self.clock.observe(group.clock.last)
         self.sequence = group.sequence
-        self.vector.add_all(batch.runs)
+        self.vector.add_runs(batch.runs)
         changed, _ = self._insert(batch)
         return changed
 
@@ -110,10 +107,8 @@ class State:
 
     def apply(self, batch: Batch) -> Applied:
         """Join a batch in: what of it is new is merged and counted as seen."""
-        if not self.vector.follow(batch):
-            fresh = self.vector.add_all(batch.runs)
-            if fresh is not None:
-                batch = take(batch, fresh)
+        if known := self.vector.add_batch(batch):
+            batch = leave_out(batch, known)
             if not batch.keys:
                 return Applied()
         self.clock.observe(batch.newest)
@@ -302,7 +297,7 @@ class State:
         match message:
             case Batch():
                 # Joined whether seen or not: rows of one write may lie in several records.
-                self.vector.add_all(message.runs)
+                self.vector.add_runs(message.runs)
                 self.clock.observe(message.newest)
                 self._insert(message)
             case Losses():

@@ -68,31 +68,26 @@ class VersionVector:
             self.unseen(origin, *span) for origin, spans in ahead.items() for span in spans
         )
 
-    def follow(self, batch: Batch) -> bool:
-        """Mark the dots of a batch as seen if all of them come right after those that were; whether they do."""
+    def add_batch(self, batch: Batch) -> Ranges:
+        """Mark the dots of a batch as seen; those of them that were seen before."""
         before = batch.before
-        if before is None or not (before.items() <= self.seen.items()):
-            return False
-        if self.ahead and not self.ahead.keys().isdisjoint(before):
-            return False
-        self.seen.update(batch.last)
-        self._hash = None
-        return True
+        if before is not None and not self.ahead and before.items() <= self.seen.items():
+            self.seen.update(batch.last)  # each origin goes on where it was, as is the rule
+            self._hash = None
+            return {}
+        return self.add_runs(batch.runs)
 
-    def add_all(self, runs: Sequence[Run]) -> Ranges | None:
-        """Mark the dots of these runs as seen.
-
-        Returns:
-            None if all of them were new, as is the rule; otherwise those that were.
-        """
-        fresh: Ranges = {}
-        whole = True
+    def add_runs(self, runs: Sequence[Run]) -> Ranges:
+        """Mark the dots of these runs as seen; those of them that were seen before."""
+        seen, ahead, self._hash = self.seen, self.ahead, None
+        known: Ranges = {}
         for origin, first, dots, _ in runs:
             last = first + dots - 1
-            added = self.add(origin, first, last)
-            whole = whole and added == [(first, last)]
-            fresh.setdefault(origin, []).extend(added)
-        return None if whole else fresh
+            if seen.get(origin, 0) == first - 1 and origin not in ahead:
+                seen[origin] = last
+            elif spans := _subtract([(first, last)], self.add(origin, first, last)):
+                known[origin] = sorted(known.get(origin, []) + spans)
+        return known
 
     def add(self, origin: str, first: int, last: int) -> list[tuple[int, int]]:
         """Mark ``first..last`` as seen; the ranges of it that were not seen before."""

@@ -12,8 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
-from itertools import groupby, pairwise
+from itertools import accumulate, groupby, pairwise
 from math import ceil
+from operator import itemgetter
 from typing import Final, TypeVar
 
 import msgspec
@@ -52,7 +53,7 @@ _Cell = TypeVar("_Cell")
 def runs_of(rows: Iterable[Row]) -> list[Run]:
     """The dots of these rows, the inverse of ``expand``; rows of one dot stand together."""
     runs: list[Run] = []
-    for (origin, sequence), same in groupby(rows, dot_of):
+    for (origin, sequence), same in groupby(map(dot_of, rows)):
         append_run(runs, (origin, sequence, 1, len(list(same))))
     return runs
 
@@ -79,25 +80,16 @@ def ranges_of(runs: Iterable[Run]) -> Ranges:
     return ranges
 
 
-def within(runs: Iterable[Run], ranges: Ranges) -> tuple[list[Run], list[slice]]:
-    """The parts of these runs whose dots are in the ranges, and where their rows stand."""
-    kept: list[Run] = []
-    edges: list[int] = []
-    start = 0
+def within(runs: Iterable[Run], ranges: Ranges) -> list[slice]:
+    """Where those rows of these runs stand whose dots are in the ranges."""
+    slices, start = [], 0
     for origin, first, dots, rows in runs:
-        after = first + dots
         for low, high in ranges.get(origin, ()):
-            begin, end = max(first, low), high + 1 if high < after else after
+            begin, end = max(0, low - first), min(dots, high + 1 - first)
             if begin < end:
-                kept.append((origin, begin, end - begin, rows))
-                index = start + (begin - first) * rows
-                if edges and edges[-1] == index:
-                    edges.pop()
-                else:
-                    edges.append(index)
-                edges.append(index + (end - begin) * rows)
+                slices.append(slice(start + begin * rows, start + end * rows))
         start += dots * rows
-    return kept, list(map(slice, edges[::2], edges[1::2]))
+    return slices
 
 
 def cut(column: Sequence[_Cell], slices: Iterable[slice]) -> list[_Cell]:
@@ -108,9 +100,25 @@ def cut(column: Sequence[_Cell], slices: Iterable[slice]) -> list[_Cell]:
     return cells
 
 
-def take(batch: Batch, ranges: Ranges) -> Batch:
-    """A batch of only these writes. It shares its rows with the whole."""
-    runs, slices = within(batch.runs, ranges)
+def leave_out(batch: Batch, ranges: Ranges) -> Batch:
+    """A batch without these writes. It shares its rows with the whole."""
+    runs: list[Run] = []
+    edges, start = [0], 0
+    for run in batch.runs:
+        origin, first, dots, rows = run
+        if origin in ranges:
+            kept, after = first, first + dots
+            for low, high in ranges[origin]:
+                begin, end = max(first, low), min(after, high + 1)
+                if begin < end:
+                    runs.append((origin, kept, begin - kept, rows))
+                    edges += start + (begin - first) * rows, start + (end - first) * rows
+                    kept = end
+            run = (origin, kept, after - kept, rows)
+        runs.append(run)
+        start += dots * rows
+    runs = list(filter(itemgetter(2), runs))
+    slices = list(map(slice, edges[::2], [*edges[1::2], start]))
     part = _part(batch, runs, slices)
     if runs:
         part.__dict__.update(rows=cut(batch.rows, slices), parents=batch.parents)
@@ -130,7 +138,8 @@ def _part(batch: Batch, runs: list[Run], slices: Sequence[slice]) -> Batch:
             if old in deleted:
                 part.deleted.append(new)
     if batch.traced or batch.notes:
-        dots = set(zip(*expand(runs), strict=True))
+        origins = {origin for origin, _ in (*batch.traced, *batch.notes)}
+        dots = set(zip(*expand([run for run in runs if run[0] in origins]), strict=True))
         part.traced.extend(dot for dot in batch.traced if dot in dots)
         part.notes.update(each for each in batch.notes.items() if each[0] in dots)
     return part
@@ -161,16 +170,15 @@ def pack(rows: Iterable[Row], limit_bytes: int) -> Iterator[Batch]:
     Larger only where the rows of one dot alone are. They name no sender: the same rows are the same bytes, whoever they are from.
     """
     pending: list[Row] = []
-    size, dot_starts = _BATCH_OVERHEAD, 0
-    for row in rows:
-        if pending and row.dot != pending[-1].dot:
-            dot_starts = len(pending)
-        pending.append(row)
-        size += _row_bytes(row)
-        if (size > limit_bytes or len(pending) > MAX_ROWS) and dot_starts:
-            yield from_rows(pending[:dot_starts], "")
-            pending = pending[dot_starts:]
-            size, dot_starts = _BATCH_OVERHEAD + sum(map(_row_bytes, pending)), 0
+    size = _BATCH_OVERHEAD
+    for _, same in groupby(rows, dot_of):
+        write = list(same)
+        more = sum(map(_row_bytes, write))
+        if pending and (size + more > limit_bytes or len(pending) + len(write) > MAX_ROWS):
+            yield from_rows(pending, "")
+            pending, size = [], _BATCH_OVERHEAD
+        pending += write
+        size += more
     if pending:
         yield from_rows(pending, "")
 
@@ -179,7 +187,9 @@ def _row_bytes(row: Row) -> int:
     size = _ROW_OVERHEAD + 3 * len(row.key) // 2 + len(row.value)
     if row.note is not None:
         size += len(row.origin) + 3 * len(row.note.author + row.note.message) // 2
-    return size + sum(len(origin) + 12 for origin in row.context) if row.context else size
+    for origin in row.context:
+        size += len(origin) + 12
+    return size
 
 
 def split(batch: Batch, limit_bytes: int) -> list[bytes]:
@@ -210,18 +220,17 @@ def _in_parts(batch: Batch, writes: int) -> Iterator[Batch]:
 
 
 def merge(batches: Sequence[Batch], sender: str) -> Batch:
-    """All rows of these batches in one. Batches of one origin are put side by side, so that runs join."""
+    """All rows of these batches in one. They are put in the order of their dots, so that runs join."""
     if len(batches) == 1 and batches[0].sender == sender:
         return batches[0]
     merged = Batch(sender, [], [], [], [], {}, {}, [], [], {})
     keys = merged.keys
-    for batch in sorted(batches, key=_first_dot):
+    for batch in batches:
         offset = len(keys)
         keys.extend(batch.keys)
         merged.values.extend(batch.values)
         merged.clocks.extend(batch.clocks)
-        for run in batch.runs:
-            append_run(merged.runs, run)
+        merged.runs.extend(batch.runs)
         for index, context in batch.contexts.items():
             merged.contexts[offset + index] = context
         for index, version in batch.versions.items():
@@ -230,11 +239,13 @@ def merge(batches: Sequence[Batch], sender: str) -> Batch:
             merged.deleted.extend([offset + index for index in batch.deleted])
         merged.traced.extend(batch.traced)
         merged.notes.update(batch.notes)
-    return merged
-
-
-def _first_dot(batch: Batch) -> Dot:
-    return batch.runs[0][:2] if batch.runs else ("", 0)
+    edges = accumulate((dots * rows for _, _, dots, rows in merged.runs), initial=0)
+    runs: list[Run] = []
+    slices = []
+    for run, (start, end) in sorted(zip(merged.runs, pairwise(edges), strict=True)):
+        append_run(runs, run)
+        slices.append(slice(start, end))
+    return _part(merged, runs, slices)
 
 
 def validate(batch: Batch) -> None:
