@@ -8,9 +8,10 @@ import pytest
 
 from gossipswarm_agent.core.replication.sync import LARGE_SETTLED
 from gossipswarm_agent.core.store.state import State
-from gossipswarm_agent.core.wire.messages import Delta, Vector
+from gossipswarm_agent.core.wire.messages import Delta, Pull, Vector
 from gossipswarm_agent.core.wire.rows import Ranges
 from gossipswarm_simulator.network import Link
+from gossipswarm_simulator.scaling import introduce
 from gossipswarm_simulator.world import World
 from support.core.swarms import (
     CENTRAL,
@@ -171,3 +172,27 @@ def test_large_write_is_repaired_after_a_delay() -> None:
         world.run(seconds)
         node(world, one).sync.handle_vector(Vector(other, {}, {}, True, False), ("sim", 1))
         assert count(world, "deltas_sent") == sent
+
+
+@pytest.mark.parametrize(("overtaken", "sent"), [(True, 0), (False, 1)])
+def test_gap_of_a_large_write_on_its_way_is_not_filled(overtaken: bool, sent: int) -> None:
+    world = small_world(3, per_region=5)
+    one, other = list(world.agents)[:2]
+    world.write(one, "app", {f"key{number}": number for number in range(4000)})
+    world.run(1.0)
+    world.hand_over(
+        world.agents[one], Pull(other, node(world, one).state.vector.ranges(), overtaken)
+    )
+    assert count(world, "deltas_sent") == sent
+
+
+def test_lost_write_just_above_a_datagram_is_repaired_soon() -> None:
+    world = World(3, datagram_limit=1400)
+    world.grow({EAST: 3})
+    introduce(world)
+    world.run(1.0)
+    isolate(world, f"{EAST}-3")
+    world.write(f"{EAST}-1", "app", "x" * 2000)
+    world.run(0.05)
+    world.network.heal()
+    world.run_until(world.converged, 1.0)

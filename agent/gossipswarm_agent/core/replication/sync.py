@@ -57,6 +57,8 @@ GAP_GRACE: Final = 0.04
 LARGE_SETTLED: Final = 6.0
 """Seconds for a large write to come down its trees, which takes several streams, before whoever lacks it is sent it: a hundred agents of
 one process take it in one after the other."""
+LARGE_PACE: Final = 20_000
+"""Bytes for each of these seconds: a write just above a datagram is repaired as soon as any other."""
 LARGE_SECONDS: Final = 60.0
 """For which a large write is given on as it came. To pick its rows out takes 0.1 s for each who asks: where many still lacked it by then, a
 busy swarm did nothing else any more."""
@@ -223,15 +225,15 @@ class Sync:
         if settings.eager:
             # A loaded machine takes longer to deliver what is under way.
             self._lag = max(self._ctx.lag, self._lag * 0.9)
-            settle = SETTLE + 4 * self._lag
+            settle = (STEADY if self._busy() else SETTLE) + 4 * self._lag
             return now - self._news_at < settle and now - self._exchanged_at < SETTLE_LIMIT
         return self._tells_rumors() and self._hot()
 
     @property
     def vector_hash(self) -> int | None:
-        """What probes and heartbeats say of the vector: nothing while rumors are being told, or while this agent has yet
-        to catch up: it proves nothing to hold the same."""
-        if not self.catching_up.done or (self._tells_rumors() and self._hot()):
+        """What probes and heartbeats say of the vector: nothing during a stream of writes or of rumors, when all differ, or while
+        this agent has yet to catch up: it proves nothing to hold the same."""
+        if not self.catching_up.done or self._is_steady() or (self._tells_rumors() and self._hot()):
             return None
         return self._state.vector.hash
 
@@ -269,9 +271,8 @@ class Sync:
         if message.want:
             known = vector if message.apart else self._settled_vector()
             lacking = known.missing_from(message.seen, message.ahead) if known else {}
-            large = self._recent_large()
-            if large is not None and not message.apart and self._is_under_way(large):
-                lacking = without(lacking, large.ranges)
+            if not message.apart:
+                lacking = without(lacking, self._under_way())
             if lacking:
                 self._send_delta(address, lacking)
         knows_more = _knows_more(message, vector.seen)
@@ -295,7 +296,10 @@ class Sync:
 
     def handle_pull(self, message: Pull, address: Address) -> None:
         """Send the ranges, as far as we have them."""
-        if known := self._state.vector.known(message.ranges):
+        known = self._state.vector.known(message.ranges)
+        if message.overtaken:
+            known = without(known, self._under_way())
+        if known:
             self._send_delta(address, known)
 
     def note_large(self, batch: Batch, body: bytes) -> None:
@@ -310,9 +314,13 @@ class Sync:
             self._large = None
         return self._large
 
-    def _is_under_way(self, large: _Large) -> bool:
-        settings = self._ctx.settings
-        return settings.eager and self._ctx.now.mono - large.since < LARGE_SETTLED
+    def _under_way(self) -> Ranges:
+        """The dots of a large write that is still coming down its trees."""
+        large = self._recent_large()
+        if large is None or not self._ctx.settings.eager:
+            return {}
+        seconds = min(LARGE_SETTLED, len(large.body) / LARGE_PACE)
+        return large.ranges if self._ctx.now.mono - large.since < seconds else {}
 
     def _send_delta(self, address: Address, ranges: Ranges) -> None:
         """In parts, so that no message is larger than a stream likes; claims come with the last."""
@@ -385,7 +393,7 @@ class Sync:
         chosen = [member] if member is not None else self._peers.choose(1)
         if chosen and lasting:
             self._ctx.count("gaps_pulled")
-            self._ctx.send([chosen[0].address], Pull(self._ctx.name, lasting))
+            self._ctx.send([chosen[0].address], Pull(self._ctx.name, lasting, overtaken=True))
             # Until it is closed: another one is asked each time.
             self._gap_source = None
 

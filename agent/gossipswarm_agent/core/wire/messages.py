@@ -166,6 +166,8 @@ class Pull(Wire, tag=12, frozen=True):
 
     sender: str
     ranges: Ranges
+    overtaken: bool = False
+    """Later writes came first: these may still be on their way."""
 
 
 class Receipt(Wire, tag=13, frozen=True):
