@@ -47,6 +47,8 @@ ROUND_SECONDS: Final = 0.002
 """In one round of an event loop no large frame is taken later than this after the first. A process may host a hundred agents, which all
 get the same at once: what is small and came meanwhile would wait for seconds.
 """
+PAUSE_SECONDS: Final = 0.002
+"""After such a round: a small write goes several hops in that time, instead of one for each large frame."""
 _turns: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Turns] = weakref.WeakKeyDictionary()
 
 _decode_hello = msgspec.msgpack.Decoder(Hello).decode
@@ -82,7 +84,9 @@ class StreamServer:
         """The oldest first."""
         self._connections: set[_Connection] = set()
         self._buffered = 0
-        self._turns = _turns.setdefault(asyncio.get_running_loop(), Turns(ROUND_SECONDS))
+        self._turns = _turns.setdefault(
+            asyncio.get_running_loop(), Turns(ROUND_SECONDS, PAUSE_SECONDS)
+        )
         self._server: asyncio.Server | None = None
 
     def __len__(self) -> int:

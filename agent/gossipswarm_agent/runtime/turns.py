@@ -15,7 +15,9 @@ ROUND_SECONDS: Final = 0.01
 class Turns:
     """The turns of those who ask one agent, or of what comes to all agents of a process."""
 
-    def __init__(self, round_seconds: float = ROUND_SECONDS) -> None:
+    def __init__(self, round_seconds: float = ROUND_SECONDS, pause: float = 0.0) -> None:
+        """``pause``: seconds that are left to others after a round that took longer."""
+        self._pause = pause
         self.round_seconds = round_seconds
         self._round: float | None = None
         """When the first piece of this round began; None = there was none yet."""
@@ -32,6 +34,13 @@ class Turns:
             asyncio.get_running_loop().call_soon(self._end_round)
 
     def _end_round(self) -> None:
+        assert self._round is not None
+        if self._pause and time.monotonic() - self._round >= self.round_seconds:
+            asyncio.get_running_loop().call_later(self._pause, self._reopen)
+        else:
+            self._reopen()
+
+    def _reopen(self) -> None:
         self._round = None
 
     @asynccontextmanager

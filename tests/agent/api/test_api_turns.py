@@ -14,6 +14,7 @@ import pytest
 from gossipswarm_agent.api import discovery, state, watch
 from gossipswarm_agent.core.store.resolution import Policies
 from gossipswarm_agent.edge import feed, frames
+from gossipswarm_agent.runtime.turns import Turns
 from support.agent.agents import put
 from support.agent.served import Served
 from support.waiting import SECONDS, until
@@ -119,3 +120,13 @@ async def test_gossip_goes_on_while_much_is_read(
         assert (await agent.ask("GET", "/healthz")).status == 200
         others_had_their_turn.set()
         assert (await reading).status == 200
+
+
+async def test_full_round_is_followed_by_its_pause() -> None:
+    turns = Turns(round_seconds=0.0, pause=3600.0)
+    await turns.begin()
+    second = asyncio.create_task(turns.begin())
+    for _ in range(10):
+        await asyncio.sleep(0)
+    assert not second.done()
+    second.cancel()
