@@ -32,7 +32,7 @@ PREFIX_BYTES: Final = 2
 WINDOW: Final = 1024
 """Frames of one session and tree, back from the newest, of which it is known whether they came."""
 SESSIONS_KEPT: Final = 4096
-"""Sessions that are remembered; the one that was opened first is forgotten first."""
+"""Sessions that are remembered for each tree; the one that was opened first is forgotten first."""
 
 LARGEST_BODY: Final = 64 << 20
 """Bytes that a compressed body may claim to expand to."""
@@ -43,6 +43,8 @@ _FOR_ONE: Final = (bytes((DIRECT,)), bytes((UPLINK,)))
 """What comes by these has no other receiver."""
 _TREES: Final = frozenset((DIRECT, *TREES, *HOME_TREES, UPLINK, CROSSLINK))
 _WINDOW_MASK: Final = (1 << WINDOW) - 1
+_COUNTER_BITS: Final = 32
+_COUNTER_MASK: Final = (1 << _COUNTER_BITS) - 1
 
 
 class Counters(msgspec.Struct):
@@ -71,7 +73,8 @@ class ReplayWindows:
     """
 
     def __init__(self) -> None:
-        self._sessions: dict[bytes, dict[int, list[int]]] = {}
+        self._trees: dict[int, dict[bytes, int]] = {tree: {} for tree in _TREES}
+        """By session: the bitmap, and in the lowest bits the newest counter. An agent has one for each peer, so it is small."""
 
     def check(self, session: bytes, counter: int, tree: int, *, ordered: bool) -> None:
         """Remember the frame; raise Rejected if it came before.
@@ -79,33 +82,26 @@ class ReplayWindows:
         ``ordered``: it came down a stream, where a large frame may rightly arrive after a thousand small
         ones that were sealed later, so being older than the window is no reason to refuse it.
         """
-        windows = self._sessions.get(session)
-        window = None if windows is None else windows.get(tree)
-        if window is None:
-            if tree not in _TREES:
-                raise Rejected("tree")
-            if windows is None:
-                if len(self._sessions) >= SESSIONS_KEPT:
-                    del self._sessions[next(iter(self._sessions))]
-                windows = self._sessions[session] = {}
-            windows[tree] = [counter, 1]
-            return
-        ahead = counter - window[0]
+        windows = self._trees.get(tree)
+        if windows is None:
+            raise Rejected("tree")
+        window = windows.get(session, counter)
+        came, ahead = window >> _COUNTER_BITS, counter - (window & _COUNTER_MASK)
         if ahead > 0:
-            window[0] = counter
-            window[1] = ((window[1] << ahead) | 1) & _WINDOW_MASK if ahead < WINDOW else 1
-            return
-        if ahead <= -WINDOW:
-            if ordered:
-                return
-            raise Rejected("stale")
-        bit = 1 << -ahead
-        if window[1] & bit:
+            came = (came << ahead | 1) & _WINDOW_MASK if ahead < WINDOW else 1
+            windows[session] = came << _COUNTER_BITS | counter
+        elif ahead <= -WINDOW:
+            if not ordered:
+                raise Rejected("stale")
+        elif came >> -ahead & 1:
             raise Rejected("duplicate")
-        window[1] |= bit
+        else:
+            windows[session] = window | 1 << (_COUNTER_BITS - ahead)
+            if len(windows) > SESSIONS_KEPT:
+                del windows[next(iter(windows))]
 
     def __len__(self) -> int:
-        return len(self._sessions)
+        return sum(map(len, self._trees.values()))
 
 
 class Admission:

@@ -11,6 +11,7 @@ import asyncio
 import secrets
 from collections import deque
 from collections.abc import Callable, Iterator
+from itertools import chain
 from typing import Final, Self
 
 import msgspec
@@ -106,7 +107,10 @@ class Watchers:
         # Not the incarnation: a restored disk may use one again, with other changes.
         self._stream = f"{now_ms():x}{secrets.token_hex(4)}"
         self._state = state
-        self._recent: deque[str] = deque(maxlen=RECENT_KEPT)
+        self._recent: deque[tuple[str, ...]] = deque()
+        """Keys of the latest changes, as they came together: the agents of a process share them."""
+        self._oldest = 0
+        """Number of the change before them."""
         self._last = 0
         self._contests: Contests = {}
         """What concurrent writes hide, as found since the last change: to decide it takes a look at all that lies below."""
@@ -154,11 +158,10 @@ class Watchers:
         stream, _, digits = since.rpartition("-")
         known = stream == self._stream and digits.isascii() and digits.isdigit()
         seen = int(digits) if known and len(digits) < 20 else -1
-        oldest = self._last - len(self._recent)
-        if not oldest <= seen <= self._last:
+        if not max(self._oldest, self._last - RECENT_KEPT) <= seen <= self._last:
             watcher.begin_again(self._full_state(watcher.prefix, self._last))
             return
-        for number, key in enumerate(self._recent, oldest + 1):
+        for number, key in enumerate(chain.from_iterable(self._recent), self._oldest + 1):
             if number > seen and covers(watcher.prefix, key):
                 watcher.offer(key, number)
 
@@ -176,7 +179,9 @@ class Watchers:
         """The visible values of these leaves changed."""
         number = self._last
         self._last += len(keys)
-        self._recent.extend(keys)
+        self._recent.append(keys)
+        while self._last - self._oldest - len(self._recent[0]) >= RECENT_KEPT:
+            self._oldest += len(self._recent.popleft())
         if not self._watchers:
             return
         for watcher in list(self._watchers):

@@ -10,6 +10,7 @@ from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable
 from heapq import heappop, heappush
 from math import ceil
+from sys import intern
 from typing import Final
 
 import msgspec
@@ -166,7 +167,7 @@ class Receipts:
             claimed = float(wall - traced.started_wall)
             # The other clock may be off: its claim counts where it is plausible, else the round trip.
             elapsed = claimed if 0 <= claimed < arrived else arrived
-            traced.answers[message.sender] = (hop, elapsed)
+            traced.answers[intern(message.sender)] = (hop, elapsed)
             self._progress(traced)
 
     def _audience(self) -> set[str]:
