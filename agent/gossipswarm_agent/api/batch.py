@@ -37,6 +37,8 @@ NDJSON: Final = "application/x-ndjson"
 _HEADERS: Final = {hdrs.CONTENT_TYPE: NDJSON, hdrs.CACHE_CONTROL: "no-store"}
 _AGENT_WIDE: Final = frozenset({429, 503, 507})
 """Statuses of refusals that say nothing about the line: the others would meet them as well."""
+_NEVER_WAITS_BYTES: Final = 4096
+"""Far below the high-water mark of a connection's buffer."""
 
 _decoder: Final = msgspec.json.Decoder(BatchLine)
 _transaction_decoder: Final = msgspec.json.Decoder(Transaction)
@@ -76,13 +78,11 @@ async def write_batch(call: Call) -> web.StreamResponse:
                     acks = _encode_lines(await _write(call, group))
                     if held is not None:
                         held.append(acks)
-                        continue
-                    async with asyncio.timeout(STALLED_SECONDS):
-                        await response.write(acks)
+                    else:
+                        await _answer(request, response, acks)
         if held is not None:
             await response.prepare(request)
-            async with asyncio.timeout(STALLED_SECONDS):
-                await response.write(b"".join(held))
+            await _answer(request, response, b"".join(held))
     except TimeoutError:
         request.protocol.force_close()
     return response
@@ -104,6 +104,19 @@ async def write_transaction(call: Call) -> TransactionWritten:
     return TransactionWritten(
         writes=await _write_together(call, lines, traced=traced) if lines else []
     )
+
+
+async def _answer(request: web.BaseRequest, response: web.StreamResponse, acks: bytes) -> None:
+    """Send acknowledgements. Raises TimeoutError if the caller does not take them."""
+    if (
+        len(acks) < _NEVER_WAITS_BYTES
+        and request.transport
+        and not request.transport.get_write_buffer_size()
+    ):
+        await response.write(acks)  # without a timer, which costs as much as planning a line
+        return
+    async with asyncio.timeout(STALLED_SECONDS):
+        await response.write(acks)
 
 
 def _is_read_first(request: web.BaseRequest) -> bool:

@@ -1,6 +1,6 @@
 """Between the core and the journal: what is appended together, synced together and acknowledged together.
 
-Records of writes that somebody waits for go to the journal at once, together with all that came before, and share a sync with
+Records of writes that somebody waits for go to the journal after this round of the event loop, together with all that came before, and share a sync with
 other journals of the process. Records that came from peers wait a little longer: peers have them,
 so nothing is lost with the process but the time to fetch them again.
 """
@@ -88,7 +88,7 @@ class Commits:
         self._pending_bytes += len(record)
         if token is not None:
             self._pending_tokens.append(token)
-            self.flush()
+            self._loop.call_soon(self.flush)
         elif self._pending_bytes > LINGER_BYTES:
             self.flush()
         elif self._flush_timer is None:

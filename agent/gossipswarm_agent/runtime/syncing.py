@@ -68,7 +68,8 @@ class Syncer:
 
     def _start(self, loop: asyncio.AbstractEventLoop) -> None:
         self._is_running = True
-        self._thread.submit(self._serve, loop)
+        # After this round of the loop: its other requests share the sync, and nobody competes for the interpreter meanwhile.
+        loop.call_soon(self._thread.submit, self._serve, loop)
 
     def _finish(
         self, loop: asyncio.AbstractEventLoop, served: list[tuple[Request, float, OSError | None]]

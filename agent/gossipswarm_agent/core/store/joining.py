@@ -8,6 +8,7 @@ sets, where one row after the other would cost twenty times as much.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from collections.abc import Set as AbstractSet
 from itertools import zip_longest
 from operator import attrgetter
 from typing import Final, TypeAlias
@@ -15,7 +16,7 @@ from typing import Final, TypeAlias
 import msgspec
 
 from gossipswarm_agent.core.store.history import Replaced
-from gossipswarm_agent.core.wire.rows import Batch, Row
+from gossipswarm_agent.core.wire.rows import Batch, Row, parents_of
 
 Held: TypeAlias = Row | tuple[Row, ...] | None
 """What a leaf holds: nothing, a row, or concurrent ones."""
@@ -31,13 +32,15 @@ class Deletions(msgspec.Struct, frozen=True):
     rows: dict[str, Row]
     last: dict[str, int]
     """Origin to the last of its writes among them."""
+    parents: AbstractSet[str]
+    """The keys one step above these leaves."""
 
 
 def deletions(rows: Iterable[Row]) -> Deletions:
     """Those of these rows that are deletions, the last of each leaf."""
     gone = {row.key: row for row in rows if row.deleted}
     in_order = sorted(gone.values(), key=attrgetter("sequence"))
-    return Deletions(gone, {row.origin: row.sequence for row in in_order})
+    return Deletions(gone, {row.origin: row.sequence for row in in_order}, parents_of(gone))
 
 
 class Joined(msgspec.Struct):

@@ -30,6 +30,7 @@ MAX_WRITE_BYTES: Final = 16 << 20
 MAX_NESTING: Final = 64
 """Arrays and objects inside of each other within one leaf."""
 _INTEGERS: Final = range(-(1 << 63), 1 << 64)
+_SCALARS: Final = frozenset((str, int, float, bool))
 
 _encode: Final = msgspec.msgpack.Encoder().encode
 _is_deleted: Final = attrgetter("deleted")
@@ -63,6 +64,10 @@ class Overlay:
             return store.rows(key)
         return (store.collected[key],) if key in store.collected else ()
 
+    def holds(self, key: str) -> bool:
+        """Whether a key is a leaf, deleted or not; costs next to nothing."""
+        return key in self._planned or key in self._store.leaves
+
     def below(self, key: str, after: str = "") -> Sequence[str]:
         """Leaves strictly below a key, in order."""
         stored = self._store.below(key, after)
@@ -92,7 +97,7 @@ class Overlay:
             if above in self._interior:
                 break  # and so is all above it
             self._interior.add(above)
-            if (rows := self.rows(above)) and has_value(rows):
+            if self.holds(above) and has_value(self.rows(above)):
                 self._overlaps.add(above)
 
     def begin(self) -> None:
@@ -276,6 +281,9 @@ class Plan:
     # --- what is set and deleted ------------------------------------------------------------------
 
     def _replace(self, key: str, value: Any) -> None:
+        if type(value) in _SCALARS and not self._below(key):
+            self._set(key, value)  # as most writes are
+            return
         leaves = paths.flatten(key, value)
         self._delete(key)
         for leaf, member in leaves.items():
@@ -328,7 +336,7 @@ class Plan:
     def _open_above(self, key: str) -> None:
         # The shortest first: what comes out of it may lie above ``key`` as well.
         for above in reversed(paths.ancestors(key)):
-            if self._draft or self._overlay.rows(above):
+            if self._draft or self._overlay.holds(above):
                 self._open(above)
 
     def _open(self, key: str) -> None:

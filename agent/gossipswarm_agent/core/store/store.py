@@ -76,6 +76,8 @@ class Store:
         """These tombstones by when they came; some may be gone from above."""
         self._collections_size = 0
         """Tombstones in them."""
+        self._collected_below: set[str] = set()
+        """The keys one step above them: a batch that is about others needs no look at each row."""
         self.history = History()
         self.index = KeyIndex()
         self.hash = 0
@@ -160,7 +162,12 @@ class Store:
         keys = batch.keys
         risen: list[str] = []
         held = self._held(keys)
-        if not (held and all(held)) and (collected := self.collected.among(keys)):
+        if (
+            self._collected_below
+            and not self._collected_below.isdisjoint(batch.parents)
+            and not (held and all(held))
+            and (collected := self.collected.among(keys))
+        ):
             risen += self._restore(collected)
             held = self._held(keys)
         joined = join(batch, held)
@@ -283,6 +290,7 @@ class Store:
         self._collections.extend(ripe)
         self._collections_size += size
         self._forget_collected()
+        self._collected_below = set().union(*(each.parents for each in self._collections))
         return ripe
 
     def _take_out(self, gone: dict[str, Row]) -> None:
