@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import sys
 import time
 from collections import deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from typing import Any, NamedTuple, TypeVar, cast
 from urllib.parse import urlsplit
@@ -64,7 +66,20 @@ def run(agents: Sequence[Agent], plan: Plan, progress: Callable[[int], None]) ->
         Unreachable: an agent cannot be connected to, or nothing is acknowledged any more.
         CommandFailed: an agent refuses an update; the message has its reason.
     """
-    return _in_loop(lambda: _write_all(agents, plan, progress))
+    with _without_preempting():
+        return _in_loop(lambda: _write_all(agents, plan, progress))
+
+
+@contextmanager
+def _without_preempting() -> Iterator[None]:
+    """Let an agent finish its round of acknowledgements, rather than take its processor for each (sched(7), SCHED_BATCH)."""
+    with ExitStack() as stack:
+        if sys.platform == "linux":
+            with suppress(OSError):  # sandboxes forbid it
+                before = os.sched_getscheduler(0), os.sched_getparam(0)
+                os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+                stack.callback(os.sched_setscheduler, 0, *before)
+        yield
 
 
 def _in_loop(work: Callable[[], Awaitable[Result]]) -> Result:

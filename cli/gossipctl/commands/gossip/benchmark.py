@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Sequence
+from math import gcd
 from typing import Any
 
 from gossipctl import durations, output, progress
@@ -80,7 +81,7 @@ def _benchmark(invocation: Invocation) -> None:
         writers,
         min(batch, flags.concurrency),
         f"{flags.key_prefix}.r{secrets.token_hex(3)}",
-        max(1, flags.updates // TRACED),
+        _traced_every(flags.updates, writers),
     )
     observer = agents[0]
     leaves = {each["name"]: each["leaves"] for each in _settled(invocation)}
@@ -103,6 +104,14 @@ def _batch(invocation: Invocation, agents: int) -> int:
     if invocation.backend.kind == "local":
         return batch
     return max(batch, -(-int(flags.concurrency) // agents))
+
+
+def _traced_every(updates: int, writers: int) -> int:
+    """Writers take updates in turn: a step that shares a divisor with their number would sample only some of them."""
+    step = max(1, updates // TRACED)
+    while gcd(step, writers) > 1:
+        step += 1
+    return step
 
 
 def _spread_over_regions(agents: Sequence[Agent]) -> list[Agent]:
