@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from gossipswarm_agent.core.clock import Instant, SwarmClock
 from gossipswarm_agent.core.effects import Effect, Notify, Send
 from gossipswarm_agent.core.settings import Settings
+from gossipswarm_agent.core.timers import Timers
 from gossipswarm_agent.core.wire.frames import Address, Frame
 from gossipswarm_agent.core.wire.messages import Message, encode
 
@@ -31,11 +32,12 @@ class Context:
         self.clock = SwarmClock(now, self._note_wrong_clock)
         self.lag = 0.0
         """Seconds by which the last tick came late: the agent's evidence against itself."""
+        self.timers = Timers()
         self.effects: list[Effect] = []
         self.counters: dict[str, int] = {}
         self.hashes: Callable[[], tuple[int | None, int]] = lambda: (None, 0)
         """Of the version vector and of the member table; set by the node."""
-        self.flood: Callable[[Message], None] = _into_nothing
+        self.flood: Callable[[Message], None] = lambda _: None
         """Send to every reachable agent over this agent's spread trees; set by the node."""
 
     def _note_wrong_clock(self, ahead_ms: int) -> None:
@@ -52,8 +54,3 @@ class Context:
         where = tuple(targets)
         if where:
             self.effects.append(Send(where, Frame(encode(message)), hop, tree))
-
-
-def _into_nothing(message: Message) -> None:
-    """Where floods go before there is a node."""
-    del message

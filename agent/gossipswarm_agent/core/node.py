@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final, TypeAlias
 
-from gossipswarm_agent.core.clock import LATEST_MS, Instant, SwarmClock, milliseconds
+from gossipswarm_agent.core.clock import Instant, SwarmClock
 from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.effects import Changed, Effect, Reply
 from gossipswarm_agent.core.events import (
@@ -61,17 +61,10 @@ from gossipswarm_agent.core.wire.rows import Batch
 
 SUSPENDED_SECONDS: Final = 5.0
 """An agent that comes so late to what was due has missed what happened meanwhile: it catches up before it calls itself ready."""
-_REPLICATION: Final = (
-    Batch, wire.Digest, wire.Vector, wire.Delta, wire.Pull,
-    wire.Hashes, wire.Inventory,
-)  # fmt: skip
-_EVERYDAY: Final = frozenset((wire.Ping, wire.Ack, wire.Heartbeat))
-"""Messages that idle agents exchange all the time; they concern nobody but membership and regions."""
-_WRITING: Final = frozenset((LocalWrite, Durable, wire.Receipt, wire.ReceiptRequest))
-"""What comes with every write, besides its batch. It moves few deadlines, and looking at all would cost as much as the rest."""
+_WRITING: Final = frozenset((LocalWrite, Durable, wire.Receipt))
+"""What comes with every write, besides its batch. It concerns neither members nor links, and a look at those would cost as much as the rest."""
 
-
-_Handler: TypeAlias = Callable[[Any, Member], None]
+_Handlers: TypeAlias = dict[type, Callable[[Any, Member], None]]
 
 
 class Node:
@@ -98,13 +91,7 @@ class Node:
         self.regions = Regions(ctx, self.membership)
         self.broadcast = Broadcast(ctx, self.membership, self.regions)
         replicator = self._replicator = Replicator(
-            ctx,
-            self.state,
-            self.membership,
-            self.regions,
-            self.broadcast,
-            identity.datagram_limit,
-            self._wake,
+            ctx, self.state, self.membership, self.regions, self.broadcast, identity.datagram_limit
         )
         self.writes, self.receipts = replicator.writes, replicator.receipts
         self.relay, self.rounds = replicator.relay, replicator.rounds
@@ -112,27 +99,9 @@ class Node:
         self.catching_up = self.sync.catching_up
         self.holders = Holders(ctx, self.membership, self.state, self.sync.fetch)
         self.stability = Stability(ctx, self.membership, self.state, self.holders)
-        self._handlers = self._handlers_of()
-        self._parts = (
-            self.broadcast,
-            self.relay,
-            self.rounds,
-            self.sync,
-            self.sync.comparison,
-            self.catching_up,
-            self.receipts,
-            self.healing,
-            self.holders,
-            self.stability,
-        )
-        """All that have deadlines, but for those that never rest."""
-        self._busied = True
-        """Something happened that may have moved a deadline of ``_parts``."""
-        self._attended = True
-        """Something happened that may have moved a deadline of those that never rest."""
-        self._links = (-1, -1)
-        self._calm_until = now.mono
-        """Earliest deadline of ``_parts``."""
+        self._replicating, self._confirming = self._handlers()
+        self._watch_due: float | None = None
+        """When members or links next need a tick; None = something happened that may have changed them."""
         self.parameters = Parameters(ctx, self.state, settings, self._reschedule)
         self._changed = replicator.changed
         self.deadline = now.mono
@@ -182,30 +151,30 @@ class Node:
         ctx.effects = effects
         now = ctx.now = ctx.clock.read(now, ctx.settings.max_clock_skew)
         if now.mono - self.deadline > SUSPENDED_SECONDS and self.catching_up.done:
-            self._busied = True
             self.catching_up.begin_again()
         if type(event) is Received:
             self._receive(event.frames)
-        elif type(event) is Tick:
-            self._attended = True
-            ctx.lag = max(0.0, now.mono - self.deadline)
-            self._tick()
         else:
             if type(event) not in _WRITING:
-                self._busied = True
+                self._watch_due = None
             self._order(event)
         self._finish()
         ctx.effects = []
         return effects
 
     def _order(self, event: Event) -> None:
-        """Something that this agent's host asks for or reports."""
+        """Something that this agent's driver asks for or reports."""
         match event:
             case LocalWrite():
                 self.writes.write(event, self.parameters.refusal(event))
             case Durable():
                 self.writes.durable(event.token)
                 self.holders.durable(event.token)
+            case Tick():
+                self._ctx.lag = max(0.0, self._ctx.now.mono - self.deadline)
+                self.membership.tick()
+                self.regions.tick()
+                self._ctx.timers.run(self._ctx.now.mono)
             case JournalFailed():
                 self.writes.failed(event)
                 self.holders.failed(event.token)
@@ -240,40 +209,13 @@ class Node:
             self._changed.clear()
             self._ctx.effects.append(Changed(keys))
             self.parameters.note_changes(keys)
-        # Writes wake up few, and nobody later than before.
-        woken = min(self.relay.deadline, self.rounds.deadline, self.sync.deadline)
-        self._calm_until = min(self._calm_until, woken)
-        if not (self._busied or self._attended):
-            self.deadline = min(self.deadline, self._calm_until, self.regions.deadline)
-            return
-        self._attended = False
-        links = self.membership.version, self.regions.version
-        if self._busied or links != self._links or self.regions.reconnected:
-            self._busied, self._links = False, links
+        if self._watch_due is None:
             self.healing.watch()
             if self.membership.outranked and self.catching_up.done:
                 self.catching_up.begin_again()
             self.stability.watch()
-            deadlines = [part.deadline for part in self._parts]
-            self._calm_until = min(deadlines)
-        self.deadline = min(
-            self.membership.deadline,
-            self.regions.deadline,
-            self._calm_until,
-        )
-
-    def _tick(self) -> None:
-        now = self._ctx.now.mono
-        if self.regions.is_relay:
-            self.regions.vector_hash = self.sync.vector_hash
-        self.membership.tick()
-        self.regions.tick()
-        if self._calm_until > now:
-            return
-        self._busied = True
-        for part in self._parts:
-            if part.deadline <= now:
-                part.tick()
+            self._watch_due = min(self.membership.deadline, self.regions.deadline)
+        self.deadline = min(self._watch_due, self._ctx.timers.deadline)
 
     # --- the network ------------------------------------------------------------------------------
 
@@ -295,89 +237,70 @@ class Node:
                 self.broadcast.forward(inbound, sender)
                 continue
             member = members.get(sender)
+            # Only straight from there: what others passed on proves nothing about the link.
             if (
                 member is not None
                 and member.region != ctx.region
                 and (inbound.hop == 1 or inbound.tree == CROSSLINK)
+                and self.regions.heard(member.region)
             ):
-                # Straight from there: what others passed on proves nothing about the link.
-                self.regions.heard(member.region)
-            kind = type(message)
-            if kind is Batch:
+                self._watch_due = None
+            if type(message) is Batch:
                 self._replicator.handle_batch(message, inbound, member)
-                continue
-            if kind in _EVERYDAY:
-                self._attended = True
-            elif kind not in _WRITING:
-                self._busied = True
-            if inbound.tree == DIRECT or self.broadcast.forward(inbound, sender):
-                self._route(message, inbound, member)
+            elif inbound.tree == DIRECT or self.broadcast.forward(inbound, sender):
+                self._route(message, member)
 
-    def _route(self, message: wire.Message, inbound: Inbound, member: Member | None) -> None:
-        if self.membership.handle(message, inbound):
+    def _route(self, message: wire.Message, member: Member | None) -> None:
+        kind = type(message)
+        if kind not in _WRITING:
+            self._watch_due = None
+        if isinstance(message, wire.LinkState):
+            self.regions.handle_link_state(message)
+        elif isinstance(message, wire.Heartbeat):
+            self.regions.handle_heartbeat(message)
+        elif self.membership.handle(message):
             self.catching_up.met()
-            if type(message) is wire.Ping:
-                self._compare_hashes(message.sender, message.vector, message.members)
-            return
-        if type(message) is wire.Heartbeat:
-            self._compare_hashes(message.sender, message.vector, message.members)
-        elif (
-            isinstance(message, wire.LinkState)
-            and milliseconds(message.clock) > self._ctx.now.wall + LATEST_MS
-        ):
-            self._ctx.count("dropped_invalid")
-            return
-        if self.regions.handle(message, inbound):
-            return
-        member = member or self.membership.members.get(message.sender)
-        if member is None:
+        elif member is None:
             # A stranger cannot be answered: gossip leaves from ports that nobody listens on.
             self._ctx.count("dropped_stranger")
-            return
-        if isinstance(message, _REPLICATION) and self.healing.closed(message.sender):
-            return
-        handler = self._handlers.get(type(message))
-        if handler is None:
+        elif kind in self._confirming:
+            self._confirming[kind](message, member)
+        elif kind not in self._replicating:
             self._ctx.count("dropped_unexpected")
-        else:
-            handler(message, member)
+        if (
+            member is not None
+            and kind in self._replicating
+            and not self.healing.closed(member.name)
+        ):
+            self._replicating[kind](message, member)
 
-    def _handlers_of(self) -> dict[type, _Handler]:
-        sync, receipts = self.sync, self.receipts
-        comparison = sync.comparison
+    def _handlers(self) -> tuple[_Handlers, _Handlers]:
+        """Those of messages that bring states together, and of those that ask and tell who has what."""
+        sync, comparison, receipts = self.sync, self.sync.comparison, self.receipts
+        # Probes and heartbeats carry what a digest says: idle agents need few.
+        digests = wire.Digest, wire.Ping, wire.Heartbeat
         return {
-            wire.Digest: lambda m, member: sync.handle_digest(m, member.address),
+            **dict.fromkeys(digests, lambda m, member: sync.handle_digest(m, member.address)),
             wire.Vector: self._replicator.handle_vector,
             wire.Delta: self._replicator.handle_delta,
             wire.Pull: lambda m, member: sync.handle_pull(m, member.address),
+            wire.Hashes: lambda m, member: comparison.handle_hashes(m, member.address),
+            wire.Inventory: lambda m, member: comparison.handle_inventory(m, member.address),
+        }, {
             wire.Receipt: lambda m, _: receipts.handle_receipt(m),
             wire.ReceiptRequest: lambda m, _: receipts.handle_request(m),
             wire.HoldRequest: lambda m, member: self.holders.handle_request(m, member.address),
             wire.HoldReply: lambda m, _: self.holders.handle_reply(m),
             wire.Stable: lambda m, _: self.stability.handle(m),
-            wire.Hashes: lambda m, member: comparison.handle_hashes(m, member.address),
-            wire.Inventory: lambda m, member: comparison.handle_inventory(m, member.address),
         }
+
+    # --- what the parts call ----------------------------------------------------------------------
 
     def _hashes(self) -> tuple[int | None, int]:
         return self.sync.vector_hash, self.membership.hash
 
-    def _compare_hashes(self, name: str, vector: int | None, members: int) -> None:
-        """Probes and heartbeats carry what a digest would say: idle agents send none."""
-        member = self.membership.members.get(name)
-        if vector is not None and member is not None and not self.healing.closed(name):
-            mode = self._ctx.settings.mode
-            self.sync.compare_hashes(
-                vector, members, member.address, push=mode != "pull", pull=mode != "push"
-            )
-
-    # --- what the parts call ----------------------------------------------------------------------
-
-    def _wake(self) -> None:
-        self._busied = True
-
     def _reschedule(self) -> None:
-        self._busied = True
+        self._watch_due = None
         self.sync.reschedule()
         self.membership.reschedule()
 

@@ -114,7 +114,7 @@ class Beat(Frame, tag=16, frozen=True):
 class Collect(Frame, tag=17, frozen=True):
     """Every member has seen this: deletions among it may be forgotten."""
 
-    floor: dict[str, int]
+    stable: dict[str, int]
 
 
 ToAgent: TypeAlias = Hello | Taken

@@ -192,9 +192,9 @@ class Edges:
                 edge.known().merge(lacking)
         # No pause between that look and this: it has all that was sent to anybody.
         edge.vector = None
-        floor = self._node.stability.floor
-        if floor:
-            await edge.send(frames.encode(frames.Collect(floor)))
+        stable = self._node.stability.stable
+        if stable:
+            await edge.send(frames.encode(frames.Collect(stable)))
         await edge.send(frames.encode(frames.Rows(self._feed.number, [])))
 
     # --- all of them ------------------------------------------------------------------------------
@@ -254,7 +254,7 @@ class Edges:
         collected = node.counters.get("tombstones_collected", 0)
         if collected != self._collected:
             self._collected = collected
-            extra.append(frames.encode(frames.Collect(node.stability.floor)))
+            extra.append(frames.encode(frames.Collect(node.stability.stable)))
         for edge in list(self._edges):
             if now - edge.heard > SILENT_SECONDS:
                 self.dropped += 1

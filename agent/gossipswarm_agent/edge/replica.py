@@ -125,7 +125,7 @@ class Replica:
 
     def collect(self, frame: Collect) -> None:
         """Forget the deletions that every member has seen."""
-        self.state.collect(frame.floor)
+        self.state.collect(frame.stable)
 
     def agrees(self, vector: int, state: int) -> bool:
         """Whether an agent that has sent what this vector's hash says, and holds this, has what is here.

@@ -38,7 +38,7 @@ from gossipswarm_agent.core.membership.news import Incoming, News
 from gossipswarm_agent.core.membership.probing import LAG_LIMIT, LocalHealth, Prober
 from gossipswarm_agent.core.membership.refutation import Refutation
 from gossipswarm_agent.core.membership.suspicion import Suspicions
-from gossipswarm_agent.core.wire.frames import Address, Inbound
+from gossipswarm_agent.core.wire.frames import Address
 from gossipswarm_agent.core.wire.messages import (
     Ack,
     Join,
@@ -216,7 +216,7 @@ class Membership:
             self._ctx.count("tables_sent")
             self._ctx.send((address,), self._whole_table())
 
-    def handle(self, message: Message, _inbound: Inbound | None = None) -> bool:
+    def handle(self, message: Message) -> bool:
         """Take a message in; whether it was one of membership's."""
         handler = self._handlers.get(type(message))
         if handler is None:

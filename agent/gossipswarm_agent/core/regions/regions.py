@@ -25,14 +25,13 @@ from typing import Final
 
 from msgspec import structs
 
-from gossipswarm_agent.core.clock import COUNTER_BITS
+from gossipswarm_agent.core.clock import COUNTER_BITS, LATEST_MS, milliseconds
 from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.membership.members import DEAD, SUSPECT, Member
 from gossipswarm_agent.core.membership.membership import Membership
 from gossipswarm_agent.core.regions.cuts import CutReports
 from gossipswarm_agent.core.regions.linkstate import LinkTable
-from gossipswarm_agent.core.wire.frames import Inbound
-from gossipswarm_agent.core.wire.messages import Heartbeat, LinkState, Message
+from gossipswarm_agent.core.wire.messages import Heartbeat, LinkState
 
 RELAYS: Final = 3
 BEAT: Final = 0.1
@@ -108,8 +107,6 @@ class Regions:
         self._beats = ctx.rng.randrange(RELAYS)
         self.closed: frozenset[str] = frozenset()
         """Regions that are kept apart from this one until an operator releases them."""
-        self.vector_hash: int | None = None
-        """Of this agent's version vector, set by the node; heartbeats carry it."""
         membership.reachable = self.reachable
 
     # --- what others read -------------------------------------------------------------------------
@@ -154,11 +151,6 @@ class Regions:
         self._refresh()
         return self._links.children(origin_region, self._ctx.region)
 
-    @property
-    def reconnected(self) -> bool:
-        """Whether there is something for ``take_reconnected``."""
-        return self._cuts.reconnected
-
     def take_reconnected(self) -> list[str]:
         """Regions whose direct link to ours came up again since this was last asked."""
         return self._cuts.take_reconnected()
@@ -174,29 +166,22 @@ class Regions:
 
     # --- what arrives -----------------------------------------------------------------------------
 
-    def heard(self, region: str) -> None:
-        """A message of somebody in this region came straight from its sender (hop 1, not forwarded)."""
+    def heard(self, region: str) -> bool:
+        """A message of somebody in this region came straight from its sender; whether that ends a silence."""
         now = self._ctx.now.mono
         # One word takes nothing of the time that a new relay gives a region to learn of it.
         self._heard[region] = max(now, self._heard.get(region, now))
-        if region in self._silent:
-            self._silent.discard(region)
-            if self._is_relay:
-                # First contact: let the others know now, not at the next beat.
-                self._beat((self._ctx.region, region))
-                self._look_at = self._ctx.now.mono
+        if region not in self._silent:
+            return False
+        self._silent.discard(region)
+        if self._is_relay:
+            # First contact: let the others know now, not at the next beat.
+            self._beat((self._ctx.region, region))
+            self._look_at = now
+        return True
 
-    def handle(self, message: Message, _inbound: Inbound | None = None) -> bool:
-        """Take a message in; whether it was one of ours."""
-        if isinstance(message, Heartbeat):
-            self._handle_heartbeat(message)
-            return True
-        if isinstance(message, LinkState):
-            self._handle_link_state(message)
-            return True
-        return False
-
-    def _handle_heartbeat(self, message: Heartbeat) -> None:
+    def handle_heartbeat(self, message: Heartbeat) -> None:
+        """Note what another relay reports."""
         now = self._ctx.now.mono
         lag = message.lag / 1000
         if message.region == self._ctx.region:
@@ -214,7 +199,11 @@ class Regions:
             if sender is not None:
                 self._membership.send_table(sender.address)
 
-    def _handle_link_state(self, message: LinkState) -> None:
+    def handle_link_state(self, message: LinkState) -> None:
+        """Take a region's declaration in, and pass it on."""
+        if milliseconds(message.clock) > self._ctx.now.wall + LATEST_MS:
+            self._ctx.count("dropped_invalid")
+            return
         news = self._links.down(message.region) != frozenset(message.down)
         if not self._ctx.settings.partition_detection:
             return
@@ -290,14 +279,7 @@ class Regions:
             if region in self._heard
         }
         lag = int(max(self._lag, self._ctx.lag) * 1000)
-        beat = Heartbeat(
-            self._ctx.name,
-            self._ctx.region,
-            lag,
-            ages,
-            self.vector_hash,
-            self._membership.hash,
-        )
+        beat = Heartbeat(self._ctx.name, self._ctx.region, lag, ages, *self._ctx.hashes())
         self._ctx.send(dict.fromkeys(targets), beat)
 
     def _beat_targets(self, region: str) -> list[Member]:

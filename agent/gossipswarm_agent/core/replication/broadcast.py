@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable
-from math import inf
 from typing import Final, TypeAlias
 
 from gossipswarm_agent.core.context import Context
@@ -60,18 +59,15 @@ class Broadcast:
         self._passed_until = 0.0
         self._lagging: deque[tuple[float, Frame, int, _Unless]] = deque()
         """When to start which frame, on which tree, unless what."""
+        self._timer = ctx.timers.add(self._start_lagging)
 
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        return self._lagging[0][0] if self._lagging else inf
-
-    def tick(self) -> None:
-        """Start the further trees that are due."""
+    def _start_lagging(self) -> None:
         while self._lagging and self._lagging[0][0] <= self._ctx.now.mono:
             _, frame, tree, unless = self._lagging.popleft()
             if unless is None or not unless():
                 self._send_from(frame, tree, unless)
+        if self._lagging:
+            self._timer.due = self._lagging[0][0]
 
     # --- sending ----------------------------------------------------------------------------------
 
@@ -92,6 +88,7 @@ class Broadcast:
             self._send_from(frame, tree + 1, unless)
         else:
             self._lagging.append((self._ctx.now.mono + TREE_LAG, frame, tree + 1, unless))
+            self._timer.due = self._lagging[0][0]
 
     def _start(self, frame: Frame, hop: int, byte: int) -> None:
         targets = self._targets_of(self._ctx.name, byte)

@@ -78,8 +78,7 @@ class CatchingUp:
         """What peers held when they were asked."""
         self._coming_until = -inf
         """What is missing is on its way, unless nothing has come by then."""
-        self.deadline = inf
-        """When ``tick`` is next needed."""
+        self._timer = ctx.timers.add(self._ask_others)
 
     # --- beginning --------------------------------------------------------------------------------
 
@@ -101,7 +100,7 @@ class CatchingUp:
         self._since = self._ctx.now.mono
         self._new.clear()
         self._goals.clear()
-        self.deadline = self._ctx.now.mono
+        self._timer.due = self._ctx.now.mono
         self._ctx.effects.append(Notify("behind", {"reason": self.why_not}))
 
     # --- learning ---------------------------------------------------------------------------------
@@ -109,7 +108,7 @@ class CatchingUp:
     def met(self) -> None:
         """There is somebody to ask."""
         if not self.done:
-            self.deadline = min(self.deadline, self._ctx.now.mono)
+            self._timer.no_later_than(self._ctx.now.mono)
 
     def agrees(self) -> None:
         """Somebody who has caught up holds the same."""
@@ -140,7 +139,7 @@ class CatchingUp:
 
     def _look(self) -> None:
         if not self._knows_the_time():
-            self.deadline = min(self.deadline, self._ctx.now.mono + ASK_INTERVAL)
+            self._timer.no_later_than(self._ctx.now.mono + ASK_INTERVAL)
             return
         vector = self._state.vector
         reached = [each for each in self._goals.values() if vector.includes(each.seen, each.ahead)]
@@ -153,7 +152,7 @@ class CatchingUp:
         if self._may_begin():
             self._finish(learnt=False)
         else:
-            self.deadline = min(self.deadline, self._ctx.now.mono + ASK_INTERVAL)
+            self._timer.no_later_than(self._ctx.now.mono + ASK_INTERVAL)
 
     def _may_begin(self) -> bool:
         if self._others is None:
@@ -175,18 +174,15 @@ class CatchingUp:
         self.blank = not learnt and not self._state.vector.total
         self._new.clear()
         self._goals.clear()
-        self.deadline = inf
+        self._timer.cancel()
         if not self.done:
             self.done = self._state.caught_up = True
             self._ctx.effects.append(Notify("caught-up", {"alone": self.alone}))
             self._ctx.effects.append(Append(self._state.identity_record()))
 
-    def tick(self) -> None:
-        """Ask somebody else."""
+    def _ask_others(self) -> None:
         now = self._ctx.now.mono
-        if now < self.deadline:
-            return
-        self.deadline = now + ASK_INTERVAL
+        self._timer.due = now + ASK_INTERVAL
         self._look()
         if self.done or self._membership.outranked:
             return

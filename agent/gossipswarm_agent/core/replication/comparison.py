@@ -13,6 +13,7 @@ A comparison carries no values. It only chooses the writes that are pulled anew,
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from math import inf
 from typing import Final
 
 import msgspec
@@ -77,45 +78,39 @@ class Comparison:
         self._changed = changed
         self._claim = claim
         self._in_flight = in_flight
-        self._due = ctx.now.mono + ctx.settings.anti_entropy_interval / 1000
+        self._next = ctx.timers.add(self._on_schedule, ctx.now.mono + self._interval())
+        self._timeout = ctx.timers.add(self._give_up)
         self._sweep: _Sweep | None = None
         self._sweeps = 0
 
     # --- time -------------------------------------------------------------------------------------
 
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        timeout = self._sweep.started + TIMEOUT if self._sweep else float("inf")
-        return min(timeout, self._due) if self._ctx.settings.anti_entropy else timeout
+    def _interval(self) -> float:
+        settings = self._ctx.settings
+        return settings.anti_entropy_interval / 1000 if settings.anti_entropy else inf
 
     def reschedule(self) -> None:
         """The interval in force has changed."""
-        interval = self._ctx.settings.anti_entropy_interval / 1000
-        self._due = min(self._due, self._ctx.now.mono + interval)
+        self._next.no_later_than(self._ctx.now.mono + self._interval())
 
-    def tick(self) -> None:
-        """Give up a comparison that is not answered; begin the next that is due."""
-        now = self._ctx.now.mono
-        sweep = self._sweep
-        if sweep is not None and sweep.started + TIMEOUT <= now:
-            self._sweep = None
-            if sweep.token is not None:
-                error = TimeoutError(f"{sweep.peer} did not answer the comparison")
-                self._ctx.effects.append(Reply(sweep.token, error=error))
-        if self._ctx.settings.anti_entropy and self._due <= now:
-            interval = self._ctx.settings.anti_entropy_interval / 1000
-            self._due = now + interval * self._ctx.rng.uniform(0.9, 1.1)
-            # While vectors differ they say what is missing, at a hundredth of the cost.
-            if self._sweep is None and not self._in_flight():
-                self._tell_root()
+    def _on_schedule(self) -> None:
+        ctx, state = self._ctx, self._state
+        self._next.due = ctx.now.mono + self._interval() * ctx.rng.uniform(0.9, 1.1)
+        # While vectors differ they say what is missing, at a hundredth of the cost.
+        if ctx.settings.anti_entropy and self._sweep is None and not self._in_flight():
+            for peer in self._peers.choose(1):
+                ctx.count("comparisons")
+                ctx.send([peer.address], Hashes(ctx.name, 0, [state.state_hash], state.vector.hash))
 
-    def _tell_root(self) -> None:
-        state = self._state
-        for peer in self._peers.choose(1):
-            self._ctx.count("comparisons")
-            root = Hashes(self._ctx.name, 0, [state.state_hash], state.vector.hash)
-            self._ctx.send([peer.address], root)
+    def _start(self, number: int, peer: str, token: int | None, stale: Ranges | None) -> None:
+        self._sweep = _Sweep(number, peer, self._ctx.now.mono, token, stale)
+        self._timeout.due = self._ctx.now.mono + TIMEOUT
+
+    def _give_up(self) -> None:
+        sweep, self._sweep = self._sweep, None
+        if sweep is not None and sweep.token is not None:
+            error = TimeoutError(f"{sweep.peer} did not answer the comparison")
+            self._ctx.effects.append(Reply(sweep.token, error=error))
 
     # --- comparing --------------------------------------------------------------------------------
 
@@ -145,7 +140,7 @@ class Comparison:
             self._ctx.effects.append(Reply(self._sweep.token, error=error))
         self._sweeps += 1
         on_schedule = token is None and stale is None
-        self._sweep = _Sweep(self._sweeps, peer, self._ctx.now.mono, token, stale)
+        self._start(self._sweeps, peer, token, stale)
         self._ctx.count("comparisons")
         self._ctx.send(
             [address],
@@ -175,7 +170,7 @@ class Comparison:
     def handle_inventory(self, message: Inventory, address: Address) -> None:
         """Pull the rows that are lacking here."""
         if not message.sweep and self._sweep is None:
-            self._sweep = _Sweep(0, message.sender, self._ctx.now.mono, None, None)
+            self._start(0, message.sender, None, None)
         sweep = self._sweep
         if sweep is None or (sweep.number, sweep.peer) != (message.sweep, message.sender):
             return
@@ -212,6 +207,7 @@ class Comparison:
     def _finish(self, sweep: _Sweep, theirs: Inventory, address: Address) -> None:
         """All that the peer holds is here. Of the rest, drop what is gone and offer what it lacks."""
         self._sweep = None
+        self._timeout.cancel()
         if not sweep.number:
             return
         state = self._state

@@ -6,6 +6,7 @@ are kept apart until an operator releases them.
 
 from __future__ import annotations
 
+from math import inf
 from typing import Final
 
 from gossipswarm_agent.core.context import Context
@@ -27,40 +28,35 @@ class Healing:
         ctx: Context,
         membership: Membership,
         regions: Regions,
-        repair: Sync,
+        sync: Sync,
         receipts: Receipts,
     ) -> None:
         self._ctx = ctx
         self._membership = membership
         self._regions = regions
-        self._repair = repair
+        self._sync = sync
         self._receipts = receipts
         self._again: dict[str, float] = {}
-        self._kept_apart: frozenset[str] = frozenset()
-
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        return min(self._again.values()) if self._again else float("inf")
+        self._timer = ctx.timers.add(self._exchange_again)
 
     @property
     def waiting(self) -> frozenset[str]:
         """Regions within reach that are kept apart until ``release``."""
-        return frozenset(r for r in self._kept_apart if self._regions.reachable(r))
+        return frozenset(r for r in self._regions.closed if self._regions.reachable(r))
 
     def closed(self, name: str) -> bool:
         """Whether nothing is taken from this agent because its region is kept apart."""
-        if not self._kept_apart:
+        if not self._regions.closed:
             return False
         member = self._membership.members.get(name)
-        return member is not None and member.region in self._kept_apart
+        return member is not None and member.region in self._regions.closed
 
     def watch(self) -> None:
         """Follow the links: who came back, and who is cut off now."""
         for region in self._regions.take_reconnected():
-            self._meet(region)
+            self._heal(region)
         if self._ctx.settings.healing_strategy != "manual":
-            if self._kept_apart:
+            if self._regions.closed:
                 self.release()
             return
         cut_off = [
@@ -69,36 +65,32 @@ class Healing:
             if self._ctx.region not in group
             for region in group
         ]
-        if not self._kept_apart.issuperset(cut_off):
-            self._keep_apart(self._kept_apart.union(cut_off))
+        self._regions.closed = self._regions.closed.union(cut_off)
 
     def release(self) -> list[str]:
         """Let the regions merge that are within reach and were kept apart; their names."""
         released = sorted(self.waiting)
-        self._keep_apart(self._kept_apart.difference(released))
+        self._regions.closed = self._regions.closed.difference(released)
         for region in released:
-            self._meet(region)
+            self._heal(region)
         return released
 
-    def tick(self) -> None:
-        """Exchange once more where that is due."""
+    def _exchange_again(self) -> None:
         now = self._ctx.now.mono
         for region in [region for region, due in self._again.items() if due <= now]:
             del self._again[region]
             self._exchange(region)
+        self._timer.due = min(self._again.values(), default=inf)
 
-    def _keep_apart(self, regions: frozenset[str]) -> None:
-        self._kept_apart = regions
-        self._regions.closed = regions
-
-    def _meet(self, region: str) -> None:
-        if region in self._kept_apart:
+    def _heal(self, region: str) -> None:
+        if region in self._regions.closed:
             return
         self._receipts.ask_again()
         if self._regions.is_relay:
             self._exchange(region)
             self._again[region] = self._ctx.now.mono + AGAIN
+            self._timer.due = min(self._again.values())
 
     def _exchange(self, region: str) -> None:
         for relay in self._regions.relays(region):
-            self._repair.exchange(relay.address)
+            self._sync.exchange(relay.address)

@@ -14,6 +14,8 @@ from collections.abc import Callable, Collection
 from math import inf
 from typing import Final
 
+import msgspec
+
 from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.effects import Append
 from gossipswarm_agent.core.membership.membership import Member, Membership
@@ -28,37 +30,18 @@ UNSYNCED_LIMIT: Final = 64
 """Requests whose answers wait for the disk; a further one is not answered, and comes again."""
 
 
-class _Question:
-    __slots__ = (
-        "answer",
-        "asked",
-        "copies",
-        "delay",
-        "due",
-        "holders",
-        "leaving",
-        "request",
-        "width",
-    )
-
-    def __init__(
-        self,
-        request: HoldRequest,
-        copies: int,
-        leaving: Collection[str],
-        answer: Callable[[list[str]], None],
-    ) -> None:
-        self.request = request
-        self.copies = copies
-        self.leaving = set(leaving)
-        self.answer = answer
-        self.holders: set[str] = set()
-        self.asked: dict[str, int] = {}
-        """Peer to how often it was asked."""
-        self.width = copies + 1
-        """How many to ask: one that is busy costs no time. Ever more while too few answer."""
-        self.delay = FIRST_RETRY
-        self.due = -inf
+class _Question(msgspec.Struct):
+    request: HoldRequest
+    copies: int
+    leaving: set[str]
+    answer: Callable[[list[str]], None]
+    width: int
+    """How many to ask. Ever more while too few answer."""
+    holders: set[str] = set()
+    asked: dict[str, int] = {}
+    """Peer to how often it was asked."""
+    delay: float = FIRST_RETRY
+    due: float = -inf
 
 
 class Holders:
@@ -88,13 +71,9 @@ class Holders:
         self._unsynced: dict[int, tuple[Address, int]] = {}
         """Token of a sync to whom it will be told."""
         self._syncs = 0
+        self._timer = ctx.timers.add(self._ask_again)
 
     # --- who asks ---------------------------------------------------------------------------------
-
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        return min((question.due for question in self._questions.values()), default=inf)
 
     def ask(
         self,
@@ -117,7 +96,8 @@ class Holders:
             seen = dict(vector.seen)
             ahead = {origin: list(spans) for origin, spans in vector.ahead.items()}
         request = HoldRequest(self._ctx.name, self._numbers, seen, ahead)
-        self._questions[token] = _Question(request, copies, leaving, answer)
+        # One more is asked than is needed: one that is busy costs no time.
+        self._questions[token] = _Question(request, copies, set(leaving), answer, copies + 1)
         self._advance(token)
 
     def cancel(self, token: int) -> None:
@@ -129,11 +109,11 @@ class Holders:
         question = self._questions.get(token)
         return sorted(question.holders) if question is not None else []
 
-    def tick(self) -> None:
-        """Ask again, or others."""
+    def _ask_again(self) -> None:
         now = self._ctx.now.mono
         for token in [token for token, each in self._questions.items() if each.due <= now]:
             self._advance(token)
+        self._timer.due = min((each.due for each in self._questions.values()), default=inf)
 
     def handle_reply(self, message: HoldReply) -> None:
         """Somebody holds all that was asked about, or goes as well."""
@@ -160,6 +140,7 @@ class Holders:
         self._ctx.count("holders_asked", len(chosen))
         self._ctx.send([member.address for member in chosen], question.request)
         question.due = self._ctx.now.mono + question.delay * self._ctx.rng.uniform(0.8, 1.2)
+        self._timer.no_later_than(question.due)
         question.delay = min(RETRY_LIMIT, 2 * question.delay)
 
     def _choose(self, question: _Question, others: Collection[Member]) -> list[Member]:

@@ -15,6 +15,7 @@ from typing import Final
 
 import msgspec
 
+from gossipswarm_agent.core.clock import Instant
 from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.effects import Notify, Reply
 from gossipswarm_agent.core.membership.membership import Membership
@@ -81,26 +82,19 @@ class Statistics(msgspec.Struct, frozen=True):
     max_ms: float
 
 
-class _Traced:
-    __slots__ = (
-        "answers", "asked", "audience", "converged_at", "eager", "full_at", "interval", "key", "origin",
-        "sequence", "started_mono", "started_wall",
-    )  # fmt: skip
-
-    def __init__(self, origin: str, sequence: int, key: str) -> None:
-        self.origin = origin
-        self.sequence = sequence
-        self.key = key
-        self.started_wall = 0
-        self.started_mono = 0.0
-        self.answers: dict[str, tuple[int, float]] = {}
-        """Agent to (hop, milliseconds since the start)."""
-        self.audience = 1
-        self.converged_at: float | None = None
-        self.full_at: float | None = None
-        self.asked = 0
-        self.eager = True
-        self.interval = 100
+class _Traced(msgspec.Struct):
+    origin: str
+    sequence: int
+    key: str
+    started: Instant
+    eager: bool
+    interval: int
+    answers: dict[str, tuple[int, float]]
+    """Agent to (hop, milliseconds since the start)."""
+    audience: int = 1
+    converged_at: float | None = None
+    full_at: float | None = None
+    asked: int = 0
 
 
 class _Waiter(msgspec.Struct):
@@ -120,27 +114,26 @@ class Receipts:
         self._writes: OrderedDict[tuple[str, int], _Traced] = OrderedDict()
         self._open: list[tuple[float, tuple[str, int]]] = []
         """Heap of when to ask about which write."""
+        self._timer = ctx.timers.add(self._ask_missing)
         self._owed: dict[str, list[tuple[str, int, int, int]]] = {}
         self._waiters: list[_Waiter] = []
         self._held: OrderedDict[tuple[str, int], tuple[int, int]] = OrderedDict()
         self._repaired: deque[tuple[Ranges, int]] = deque(maxlen=REPAIRS_REMEMBERED)
         self.samples: deque[float] = deque(maxlen=SAMPLES_KEPT)
         """Milliseconds until every agent held a traced write, newest last."""
-        self.on_converged: Callable[[float, float], None] = _unnoticed
+        self.on_converged: Callable[[float, float], None] = lambda _share, _seconds: None
 
     # --- the origin's side ------------------------------------------------------------------------
 
     def start(self, origin: str, sequence: int, key: str) -> None:
         """An own traced write leaves now."""
-        traced = _Traced(origin, sequence, key)
-        settings = self._ctx.settings
-        traced.eager, traced.interval = settings.eager, settings.interval
-        traced.started_mono = self._ctx.now.mono
-        traced.started_wall = self._ctx.now.wall
-        traced.answers[self._ctx.name] = (0, 0.0)
+        ctx, settings = self._ctx, self._ctx.settings
+        traced = _Traced(
+            origin, sequence, key, ctx.now, settings.eager, settings.interval, {ctx.name: (0, 0.0)}
+        )
         dot = (origin, sequence)
         self._writes[dot] = traced
-        heappush(self._open, (self._ctx.now.mono + ASK_AFTER[0], dot))
+        self._ask_at(self._ctx.now.mono + ASK_AFTER[0], dot)
         if len(self._writes) > WRITES_KEPT:
             self._writes.popitem(last=False)
         self._progress(traced)
@@ -163,8 +156,8 @@ class Receipts:
             traced = self._writes.get((origin, sequence))
             if traced is None or message.sender in traced.answers:
                 continue
-            arrived = (now.mono - traced.started_mono) * 1000
-            claimed = float(wall - traced.started_wall)
+            arrived = (now.mono - traced.started.mono) * 1000
+            claimed = float(wall - traced.started.wall)
             # The other clock may be off: its claim counts where it is plausible, else the round trip.
             elapsed = claimed if 0 <= claimed < arrived else arrived
             traced.answers[intern(message.sender)] = (hop, elapsed)
@@ -191,7 +184,7 @@ class Receipts:
         ):
             traced.audience = self._audience_size()
         share = answered / max(traced.audience, 1)
-        latest = (self._ctx.now.mono - traced.started_mono) * 1000
+        latest = (self._ctx.now.mono - traced.started.mono) * 1000
         if traced.converged_at is None and share >= self._ctx.settings.convergence_threshold:
             traced.converged_at = latest
             self.on_converged(self._ctx.settings.convergence_threshold, latest / 1000)
@@ -287,13 +280,11 @@ class Receipts:
 
     # --- time -------------------------------------------------------------------------------------
 
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        return self._open[0][0] if self._open else float("inf")
+    def _ask_at(self, due: float, dot: Dot) -> None:
+        heappush(self._open, (due, dot))
+        self._timer.no_later_than(due)
 
-    def tick(self) -> None:
-        """Ask those who have not answered."""
+    def _ask_missing(self) -> None:
         now = self._ctx.now.mono
         while self._open and self._open[0][0] <= now:
             _, dot = heappop(self._open)
@@ -306,7 +297,9 @@ class Receipts:
             self._ask(traced)
             traced.asked += 1
             if traced.asked < len(ASK_AFTER):
-                heappush(self._open, (now + ASK_AFTER[traced.asked], dot))
+                self._ask_at(now + ASK_AFTER[traced.asked], dot)
+        if self._open:
+            self._timer.due = self._open[0][0]
 
     def ask_again(self) -> None:
         """A cut has ended, maybe long after the last question: ask about the newest writes, and those that somebody waits for."""
@@ -315,7 +308,7 @@ class Receipts:
             traced = self._writes.get(dot)
             if traced is not None and traced.full_at is None:
                 traced.asked = 0
-                heappush(self._open, (self._ctx.now.mono + ASK_AFTER[0], dot))
+                self._ask_at(self._ctx.now.mono + ASK_AFTER[0], dot)
 
     def _ask(self, traced: _Traced) -> None:
         met = self._membership.members
@@ -334,7 +327,7 @@ class Receipts:
         """Dot, key and start (wall ms) of the newest traced write that is not the swarm's own; None if none."""
         for (origin, sequence), traced in reversed(self._writes.items()):
             if not traced.key.startswith("$"):
-                return f"{origin}:{sequence}", traced.key, traced.started_wall
+                return f"{origin}:{sequence}", traced.key, traced.started.wall
         return None
 
     def report(self, dot: tuple[str, int], threshold: float | None = None) -> Convergence | None:
@@ -357,7 +350,7 @@ class Receipts:
             dot=f"{traced.origin}:{traced.sequence}",
             key=traced.key,
             origin=self._ctx.name,
-            started_ms=traced.started_wall,
+            started_ms=traced.started.wall,
             agents=audience,
             received=len(times),
             share=len(times) / audience,
@@ -394,18 +387,13 @@ class Receipts:
         )
 
 
-def _unnoticed(threshold: float, seconds: float) -> None:
-    """What convergence tells before somebody listens."""
-    del threshold, seconds
-
-
 def _rounds(traced: _Traced, audience: int) -> list[Round]:
     by_round: dict[int, list[float]] = {}
     deepest = max(hop for hop, _ in traced.answers.values())
     for hop, ms in traced.answers.values():
         if not traced.eager:
-            begun = traced.started_wall // traced.interval
-            number = 1 + int(traced.started_wall + ms) // traced.interval - begun
+            begun = traced.started.wall // traced.interval
+            number = 1 + int(traced.started.wall + ms) // traced.interval - begun
         elif hop == REPAIRED and ms > 0:
             number = deepest + 2
         else:

@@ -23,6 +23,7 @@ from gossipswarm_agent.core.effects import Send
 from gossipswarm_agent.core.membership.membership import Member
 from gossipswarm_agent.core.regions.regions import Regions
 from gossipswarm_agent.core.replication.broadcast import CROSSLINK, UPLINK, Broadcast
+from gossipswarm_agent.core.timers import Timer
 from gossipswarm_agent.core.wire.batch import merge, ranges_of, split, within
 from gossipswarm_agent.core.wire.frames import Address, Frame
 from gossipswarm_agent.core.wire.messages import decode
@@ -34,6 +35,8 @@ BUSY_RANGE: Final = (5.0, 60.0)
 """Bounds of the writes a second above which writes are merged."""
 SLOW_LAG: Final = 0.05
 """Seconds of lateness that halve that rate."""
+WINDOW_LAG: Final = 0.01
+"""Seconds of lateness that double the window."""
 CALM_SHARE: Final = 0.7
 """Of that rate, below which it is left again."""
 STREAM_DATAGRAMS: Final = 1500.0
@@ -73,20 +76,24 @@ class _Handed(msgspec.Struct):
 
 
 class _Gathered:
-    """Batches that wait to be merged."""
+    """Batches that wait to be merged until the timer runs out."""
 
-    __slots__ = ("batches", "due", "hop")
+    __slots__ = ("batches", "hop", "timer")
 
-    def __init__(self) -> None:
+    def __init__(self, timer: Timer) -> None:
+        self.timer = timer
         self.batches: list[Batch] = []
         self.hop = 0
         """The most that any of them took."""
-        self.due = math.inf
-        """When they leave."""
 
     def add(self, batch: Batch, hop: int) -> None:
         self.batches.append(batch)
         self.hop = max(self.hop, hop)
+
+    def take(self) -> tuple[list[Batch], int]:
+        taken, self.batches, self.hop = (self.batches, self.hop), [], 0
+        self.timer.cancel()
+        return taken
 
 
 class Relay:
@@ -117,9 +124,9 @@ class Relay:
         self._handed: deque[_Handed] = deque()
         self._avoid: dict[str, float] = {}
         self._heard: dict[str, float] = {}
-        self._for_home = _Gathered()
+        self._for_home = _Gathered(ctx.timers.add(self._flush))
         """What goes down this relay's tree next, and is applied here then."""
-        self._for_others = _Gathered()
+        self._for_others = _Gathered(ctx.timers.add(self._flush_to_others))
         """What was written in this region, for the relays of the others. Hops of what came from there do not count for it, or two
         relays raise each other's for ever."""
         self._gathered: dict[str, int] = {}
@@ -127,12 +134,7 @@ class Relay:
         self._pending_bytes = 0
         self._window_from = -math.inf
         """When the last batch left, or earlier by the windows that were not used."""
-
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        echo = self._handed[0].due if self._handed else math.inf
-        return min(self._for_home.due, self._for_others.due, echo)
+        self._echo_timer = ctx.timers.add(self._take_back)
 
     @property
     def busy(self) -> bool:
@@ -178,6 +180,7 @@ class Relay:
         patience = min(ECHO_LIMIT, max(ECHO_SECONDS, 4 * self._echo)) * attempts
         last = first + dots - 1
         self._handed.append(_Handed(origin, last, now, now + patience, batch, relay.name, attempts))
+        self._echo_timer.no_later_than(now + patience)
         if len(self._handed) > HANDED_LIMIT:
             self._handed.popleft()
             self._ctx.count("relay_handed_overflow")
@@ -218,8 +221,7 @@ class Relay:
             self._gathered[origin] = max(self._gathered.get(origin, 0), first + dots - 1)
         self._for_home.add(batch, hop)
         if region == self._ctx.region:
-            if not self._for_others.batches:
-                self._for_others.due = self._ctx.now.mono + CROSSLINK_SECONDS
+            self._for_others.timer.no_later_than(self._ctx.now.mono + CROSSLINK_SECONDS)
             self._for_others.add(batch, hop)
         elif relays := self._relays_beyond(region):
             # Only what is new here: relays whose views differ could hand it round in a circle.
@@ -241,9 +243,9 @@ class Relay:
         self._pending_bytes += size
         if self._pending_bytes >= BURST_BYTES:
             self._flush()
-        elif self._for_home.due == math.inf or before < self._limit <= self._pending_bytes:
+        elif not self._for_home.timer.is_set or before < self._limit <= self._pending_bytes:
             due = max(self._ctx.now.mono, self._window_from + self._window())
-            self._for_home.due = min(self._for_home.due, due)
+            self._for_home.timer.no_later_than(due)
 
     def _window(self) -> float:
         """Seconds between two batches of the stream."""
@@ -251,19 +253,17 @@ class Relay:
         if self._pending_bytes >= self._limit:
             return pause
         # Longer where the machine is behind: a batch costs each agent of it much the same, whatever is in it.
-        window = self._size() / STREAM_DATAGRAMS * (1 + self._lag / SLOW_LAG)
+        window = self._size() / STREAM_DATAGRAMS * (1 + self._lag / WINDOW_LAG)
         return min(LONGEST_WINDOW, max(pause, window))
 
-    def tick(self) -> None:
-        """Send the window's batch; take back what no relay returned."""
+    def _take_back(self) -> None:
+        """Send anew what no relay has returned in time."""
         now = self._ctx.now.mono
-        if self._for_home.due <= now:
-            self._flush()
-        if self._for_others.due <= now:
-            self._flush_to_others()
         lost: list[_Handed] = []
         while self._handed and self._handed[0].due <= now:
             lost.append(self._handed.popleft())
+        if self._handed:
+            self._echo_timer.due = self._handed[0].due
         if lost:
             # Slow is not lost: be more patient from now on, and leave only a relay that is silent.
             self._echo = min(ECHO_LIMIT / 4, 2 * max(self._echo, ECHO_SECONDS / 4))
@@ -289,24 +289,24 @@ class Relay:
         now, window = self._ctx.now.mono, self._window()
         self._window_from = min(now, max(now - SAVED_WINDOWS * window, self._window_from + window))
         self._flush_to_others()
-        gathered, self._for_home = self._for_home, _Gathered()
+        batches, hop = self._for_home.take()
         self._gathered.clear()
         self._pending_bytes = 0
-        merged = merge(gathered.batches, self._ctx.name)
+        merged = merge(batches, self._ctx.name)
         frames = [Frame(body) for body in split(merged, self._limit)]
         whole = frames[0] if len(frames) == 1 else None
         if whole is not None:
             whole.message, whole.is_valid = merged, True
-        self._absorb(merged, gathered.hop, gathered.batches[-1].sender, whole)
+        self._absorb(merged, hop, batches[-1].sender, whole)
         # Also what was known here: what is in transit was applied when it came.
         for frame in frames:
-            self._spread.send_home(frame, gathered.hop + 1)
+            self._spread.send_home(frame, hop + 1)
         self._ctx.count("relay_batches", len(frames))
 
     def _flush_to_others(self) -> None:
-        gathered, self._for_others = self._for_others, _Gathered()
-        if gathered.batches and (relays := self._relays_beyond(self._ctx.region)):
-            self._hand_on(gathered.batches, relays, gathered.hop)
+        batches, hop = self._for_others.take()
+        if batches and (relays := self._relays_beyond(self._ctx.region)):
+            self._hand_on(batches, relays, hop)
 
     def _relays_beyond(self, origin: str) -> tuple[Address, ...]:
         """Of the regions that ours hands on to what comes from this one."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from msgspec.structs import replace
 
@@ -32,10 +32,7 @@ from gossipswarm_agent.core.wire.rows import Batch
 
 
 class Replicator:
-    """Connects the parts of replication that batches pass.
-
-    ``wake()`` is called when a deadline may have moved that is not one of ``relay``, ``rounds`` or ``sync``.
-    """
+    """Connects the parts of replication that batches pass."""
 
     def __init__(
         self,
@@ -45,14 +42,12 @@ class Replicator:
         regions: Regions,
         broadcast: Broadcast,
         datagram_limit: int,
-        wake: Callable[[], None],
     ) -> None:
         self._ctx = ctx
         self._state = state
         self._regions = regions
         self._broadcast = broadcast
         self._datagram_limit = datagram_limit
-        self._wake = wake
         self.changed: list[Sequence[str]] = []
         """Leaves whose visible value may be another now, each once in a part; emptied by the node."""
         self.relay = Relay(
@@ -92,8 +87,6 @@ class Replicator:
         """An own batch goes out: by trees, by a relay, or by rumor."""
         self.sync.news()
         self._note_large(batch, frame)
-        if batch.traced or batch.deleted:
-            self._wake()  # receipts are awaited, or deletions collected
         self._ctx.count("batches_out_spread")
         self._ctx.count("updates_out_spread", len(batch.keys))
         if not self._ctx.settings.eager:
@@ -101,7 +94,6 @@ class Replicator:
             return
         self.relay.observe(batch.writes)
         if not self.relay.offer(batch, frame):
-            self._wake()
             # If this turns out to be the start of a burst, one tree has to do, as in the stream.
             self._broadcast.send(frame, None if self.relay.busy else lambda: self.relay.busy)
 
@@ -154,8 +146,6 @@ class Replicator:
         self._ctx.effects.append(Append(frame.body))
         self._note_large(applied.batch, frame)
         self._note_applied(applied)
-        if applied.batch.deleted:
-            self._wake()  # they may be collected some time
         self.sync.news()
         self.relay.observe(applied.batch.writes)
         kind = "repair" if hop is None else "spread"

@@ -11,6 +11,8 @@ from collections.abc import Sequence
 from math import ceil, log
 from typing import Final
 
+import msgspec
+
 from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.effects import Send
 from gossipswarm_agent.core.membership.membership import Member, Membership
@@ -23,14 +25,11 @@ HOT_LIMIT: Final = 2048
 EXTRA_ROUNDS: Final = 3
 
 
-class _Rumor:
-    __slots__ = ("frame", "heard_in", "hop", "left")
-
-    def __init__(self, frame: Frame, hop: int, heard_in: int, left: int) -> None:
-        self.frame = frame
-        self.hop = hop
-        self.heard_in = heard_in
-        self.left = left
+class _Rumor(msgspec.Struct):
+    frame: Frame
+    hop: int
+    heard_in: int
+    left: int
 
 
 class Peers:
@@ -84,12 +83,7 @@ class Rounds:
         self._membership = membership
         self._peers = peers
         self._hot: list[_Rumor] = []
-        self._due = float("inf")
-
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        return self._due
+        self._timer = ctx.timers.add(self._tell)
 
     @property
     def hot(self) -> bool:
@@ -107,20 +101,18 @@ class Rounds:
         size = max(self._membership.size, 2)
         rounds = ceil(log(size) / log(settings.fanout + 1)) + EXTRA_ROUNDS
         self._hot.append(_Rumor(frame, hop, self._round(), rounds))
-        self._due = min(self._due, self.next_round())
+        self._timer.no_later_than(self._next_round())
 
     def _round(self) -> int:
         return self._ctx.now.wall // self._ctx.settings.interval
 
-    def next_round(self) -> float:
+    def _next_round(self) -> float:
         """When the next round begins, on the monotonic clock."""
         interval = self._ctx.settings.interval
         return self._ctx.now.mono + (interval - self._ctx.now.wall % interval) / 1000
 
-    def tick(self) -> None:
+    def _tell(self) -> None:
         """Tell what was heard before this round began."""
-        if self._due > self._ctx.now.mono:
-            return
         current = self._round()
         told = [rumor for rumor in self._hot if rumor.heard_in < current]
         if told:
@@ -132,4 +124,5 @@ class Rounds:
                     self._ctx.effects.append(Send(targets, rumor.frame, rumor.hop, DIRECT))
                 rumor.left -= 1
         self._hot = [rumor for rumor in self._hot if rumor.left > 0]
-        self._due = self.next_round() if self._hot else float("inf")
+        if self._hot:
+            self._timer.due = self._next_round()

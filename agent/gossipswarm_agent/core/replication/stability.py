@@ -47,52 +47,43 @@ class Stability:
         self._membership = membership
         self._state = state
         self._holders = holders
-        self.floor: dict[str, int] = {}
+        self.stable: dict[str, int] = {}
         """Origin to a sequence up to which every member has its writes."""
         self._deleted: dict[str, int] = {}
         """What the last look found."""
         self._delay = LOOK
-        self._look_at = self._collect_at = self._patient_until = inf
-
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        return min(self._look_at, self._collect_at)
+        self._patient_until = inf
+        self._collecting = ctx.timers.add(self._collect)
+        self._looking = ctx.timers.add(self._look)
 
     def watch(self) -> None:
         """There may be deletions now."""
-        if self._look_at == inf and self._state.tombstone_count:
+        if not self._looking.is_set and self._state.tombstone_count:
             # Whoever is asked about a large deletion that is still on its way fetches it a second time.
-            self._look_at = self._ctx.now.mono + LOOK + self._state.tombstone_count / SPREADING
+            self._looking.due = self._ctx.now.mono + LOOK + self._state.tombstone_count / SPREADING
             self._wait()
 
     def handle(self, message: Stable) -> None:
         """Every member has this."""
         for origin, last in message.seen.items():
-            self.floor[origin] = max(last, self.floor.get(origin, 0))
-        if self._collect_at == inf:
+            self.stable[origin] = max(last, self.stable.get(origin, 0))
+        if not self._collecting.is_set:
             within = SPREAD + self._state.tombstone_count / PACE
-            self._collect_at = self._ctx.now.mono + self._ctx.rng.uniform(0.0, within)
+            self._collecting.due = self._ctx.now.mono + self._ctx.rng.uniform(0.0, within)
         self._wait()
 
-    def tick(self) -> None:
-        """Collect what may go; ask about the rest."""
-        now = self._ctx.now.mono
-        if self._collect_at <= now:
-            self._ctx.count("tombstones_collected", self._state.collect(self.floor))
-            self._collect_at = inf
-        if self._look_at <= now:
-            self._look()
+    def _collect(self) -> None:
+        self._ctx.count("tombstones_collected", self._state.collect(self.stable))
 
     def _look(self) -> None:
         now = self._ctx.now.mono
         if not self._state.tombstone_count:
-            self._look_at, self._delay, self._deleted = inf, LOOK, {}
+            self._delay, self._deleted = LOOK, {}
         elif not self._is_to_ask():
-            self._look_at = now + AWAY
+            self._looking.due = now + AWAY
         else:
             asked, self._deleted = self._deleted, self._state.deletions()
-            self._look_at = now + (self._delay if self._deleted else AWAY)
+            self._looking.due = now + (self._delay if self._deleted else AWAY)
             if asked:
                 self._delay = min(LOOK_LIMIT, 2 * self._delay)
                 everybody = len(self._membership.live())

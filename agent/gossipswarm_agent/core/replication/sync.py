@@ -28,6 +28,8 @@ from gossipswarm_agent.core.wire.frames import Address, Frame
 from gossipswarm_agent.core.wire.messages import (
     Delta,
     Digest,
+    Heartbeat,
+    Ping,
     Pull,
     Seen,
     Vector,
@@ -108,9 +110,9 @@ class Sync:
         self._pace = 0.5
         self._lag = 0.0
         self._exchanged_at = float("-inf")
-        self._digest_due = ctx.now.mono
+        self._digests = ctx.timers.add(self._next_digests, ctx.now.mono)
         self._digest_at = float("-inf")
-        self._gap_due = float("inf")
+        self._gap_timer = ctx.timers.add(self._pull_gaps)
         self._gap_source: str | None = None
         self._gaps: Ranges = {}
         self._large: _Large | None = None
@@ -124,22 +126,17 @@ class Sync:
 
     # --- time -------------------------------------------------------------------------------------
 
-    @property
-    def deadline(self) -> float:
-        """When ``tick`` is next needed."""
-        return min(self._digest_due, self._gap_due)
-
     def news(self) -> None:
         """Something new became known here: digests go out at the full rate for a while."""
         now = self._ctx.now.mono
         self._news_at = now
         self._pace = 0.0
-        self._digest_due = min(self._digest_due, now + self._interval())
+        self._digests.no_later_than(now + self._interval())
 
     def reschedule(self) -> None:
         """The intervals in force have changed."""
         now = self._ctx.now.mono
-        self._digest_due = min(self._digest_due, now + self._interval())
+        self._digests.no_later_than(now + self._interval())
         self.comparison.reschedule()
 
     def _interval(self) -> float:
@@ -151,18 +148,13 @@ class Sync:
             return max(interval, BUSY_INTERVAL)
         return max(interval, self._pace)
 
-    def tick(self) -> None:
-        """Send what is due."""
-        now = self._ctx.now.mono
+    def _next_digests(self) -> None:
         self._recent_large()  # which lets go of an old one
-        if self._digest_due <= now:
-            # Jitter keeps the agents of one machine from stepping together.
-            self._digest_due = now + self._interval() * self._ctx.rng.uniform(0.9, 1.1)
-            interval = self._ctx.settings.interval / 1000
-            self._pace = min(IDLE_INTERVAL, max(self._pace, interval) * BACKOFF)
-            self._send_digests()
-        if self._gap_due <= now:
-            self._pull_gaps()
+        # Jitter keeps the agents of one machine from stepping together.
+        self._digests.due = self._ctx.now.mono + self._interval() * self._ctx.rng.uniform(0.9, 1.1)
+        interval = self._ctx.settings.interval / 1000
+        self._pace = min(IDLE_INTERVAL, max(self._pace, interval) * BACKOFF)
+        self._send_digests()
 
     # --- digests and vectors ----------------------------------------------------------------------
 
@@ -183,31 +175,17 @@ class Sync:
         goes_on = settings.eager and now - self._digest_at < ONGOING * settings.interval / 1000
         self._digest_at = now
         count = 1 if is_idle or goes_on or self._is_steady() else settings.fanout
-        peers = self._peers.choose(count)
-        if peers:
-            mode = settings.mode
-            digest = Digest(
-                self._ctx.name,
-                self._state.vector.hash,
-                self._membership.hash,
-                mode != "pull",
-                mode != "push",
-            )
-            self._ctx.send([peer.address for peer in peers], digest)
+        digest = Digest(self._ctx.name, self._state.vector.hash, self._membership.hash)
+        self._ctx.send([peer.address for peer in self._peers.choose(count)], digest)
 
-    def handle_digest(self, message: Digest, address: Address) -> None:
+    def handle_digest(self, message: Digest | Ping | Heartbeat, address: Address) -> None:
         """Compare hashes; answer only a difference that is not merely in flight."""
-        self.compare_hashes(
-            message.vector, message.members, address, push=message.push, pull=message.pull
-        )
-
-    def compare_hashes(
-        self, vector: int, members: int, address: Address, *, push: bool, pull: bool
-    ) -> None:
-        """Somebody at ``address`` has these hashes (0 = not said), and would push to us or pull from us."""
+        vector, members = message.vector, message.members
         now = self._ctx.now.mono
         if members and members != self._membership.hash:
             self._membership.send_table(address)
+        if vector is None:
+            return
         if vector == self._state.vector.hash:
             self.catching_up.agrees()
         elif not self.catching_up.done:
@@ -216,7 +194,8 @@ class Sync:
             self._ctx.count("digests_in_flight")
         elif now - self._exchanged_at >= EXCHANGE_PAUSE:
             self._exchanged_at = now
-            self._send_vector(address, want=push, reply=pull)
+            mode = self._ctx.settings.mode
+            self._send_vector(address, want=mode != "pull", reply=mode != "push")
 
     def _in_flight(self) -> bool:
         """Whether a difference may be nothing but news that is still on its way."""
@@ -372,8 +351,8 @@ class Sync:
 
     def noticed(self, sender: str) -> None:
         """A batch from this agent left a gap below it: pull if it does not close by itself."""
-        if self._gap_due == float("inf"):
-            self._gap_due = self._ctx.now.mono + self._gap_grace()
+        if not self._gap_timer.is_set:
+            self._gap_timer.due = self._ctx.now.mono + self._gap_grace()
             self._gaps = self._state.vector.gaps()
         self._gap_source = sender
 
@@ -382,13 +361,12 @@ class Sync:
 
     def _pull_gaps(self) -> None:
         """Pull what was missing a grace ago and still is; look again for what is missing since."""
-        self._gap_due = float("inf")
         gaps = self._state.vector.gaps()
         if not gaps:
             return
         lasting = common(self._gaps, gaps)
         self._gaps = gaps
-        self._gap_due = self._ctx.now.mono + self._gap_grace()
+        self._gap_timer.due = self._ctx.now.mono + self._gap_grace()
         member = self._membership.members.get(self._gap_source or "")
         chosen = [member] if member is not None else self._peers.choose(1)
         if chosen and lasting:

@@ -40,7 +40,6 @@ from gossipswarm_agent.core.wire.messages import (
     UNREADABLE,
     Delta,
     Identity,
-    Losses,
     Seen,
     decode,
     encode,
@@ -198,13 +197,13 @@ class State:
 
     # --- tombstones -------------------------------------------------------------------------------
 
-    def collect(self, floor: dict[str, int]) -> int:
+    def collect(self, stable: dict[str, int]) -> int:
         """Remove tombstones that every agent has, unless a concurrent write still stands beside them.
 
         Returns:
             How many.
         """
-        return self._tombstones.collect(floor)
+        return self._tombstones.collect(stable)
 
     def deletions(self) -> dict[str, int]:
         """Origin to the last of its deletions that may be collected once everybody has them."""
@@ -300,8 +299,6 @@ class State:
                 self.vector.add_runs(message.runs)
                 self.clock.observe(message.newest)
                 self._insert(message)
-            case Losses():
-                pass
             case Seen():
                 self._tombstones.note(message.collected.items())
                 if trust_seen:

@@ -270,12 +270,12 @@ class Store:
         if len(kept) < len(held):
             self._change(key, held, kept)
 
-    def collect(self, floor: Mapping[str, int]) -> list[Deletions]:
+    def collect(self, stable: Mapping[str, int]) -> list[Deletions]:
         """Collect the deletions up to here, and tell which. A concurrent write beside a tombstone keeps it."""
         ripe: list[Deletions] = []
         waiting: list[Deletions] = []
         for each in self.deletions:
-            is_ripe = all(floor.get(origin, 0) >= last for origin, last in each.last.items())
+            is_ripe = all(stable.get(origin, 0) >= last for origin, last in each.last.items())
             (ripe if is_ripe else waiting).append(each)
         size = sum(len(each.rows) for each in ripe)
         self.deletions = waiting

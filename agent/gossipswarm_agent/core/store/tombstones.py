@@ -16,15 +16,15 @@ class Tombstones:
         self.collected: dict[str, int] = {}
         """Highest sequence of a row that was collected, by origin."""
 
-    def collect(self, floor: Mapping[str, int]) -> int:
-        """Collect what the floor allows; how many leaves were deleted then."""
+    def collect(self, stable: Mapping[str, int]) -> int:
+        """Collect the deletions that are causally stable; how many leaves were deleted then."""
         before = self._store.tombstones
-        for each in self._store.collect(floor):
+        for each in self._store.collect(stable):
             self.note(each.last.items())
         return before - self._store.tombstones
 
     def waiting(self) -> dict[str, int]:
-        """Origin to the last of its tombstones that only the floor keeps."""
+        """Origin to the last of its tombstones that wait to become causally stable."""
         last: dict[str, int] = {}
         for each in self._store.deletions:
             for origin, sequence in each.last.items():

@@ -34,13 +34,6 @@ class MemberRecord(Wire, frozen=True):
     labels: dict[str, str] = {}
 
 
-class Losses(Wire, tag=22, frozen=True):
-    """Journal record of earlier versions, which kept apart what lost. Read and not needed."""
-
-    sender: str
-    losses: list[msgspec.Raw]
-
-
 class Seen(Wire, tag=23, frozen=True):
     """Journal record: these dots need no row any more."""
 
@@ -128,10 +121,6 @@ class Digest(Wire, tag=8, frozen=True):
     sender: str
     vector: int
     members: int
-    push: bool = True
-    """The sender would give what the receiver lacks."""
-    pull: bool = True
-    """The sender would take what it lacks."""
 
 
 class Vector(Wire, tag=10, frozen=True):
@@ -260,7 +249,7 @@ class HoldReply(Wire, tag=26, frozen=True):
 Message: TypeAlias = (
     Batch | Ping | Ack | PingRequest | Nack | Members | Join | Digest | Vector | Delta
     | Pull | Receipt | ReceiptRequest | Heartbeat | LinkState | Stable | Hashes
-    | Inventory | Losses | Seen | Identity | HoldRequest | HoldReply
+    | Inventory | Seen | Identity | HoldRequest | HoldReply
 )  # fmt: skip
 
 _encoder = msgspec.msgpack.Encoder()
