@@ -109,10 +109,12 @@ async def _write_all(agents: Sequence[Agent], plan: Plan, progress: Callable[[in
 
     loop.set_exception_handler(on_defect)
     writers = []
+    # Whoever is ready takes the next, so that as many stay outstanding until the end.
+    updates = iter(range(plan.updates))
     load = Load(0.0, 0.0, [], [])
     for number in range(plan.writers):
         agent = agents[number % len(agents)]
-        writer = _Writer(agent, plan, number, load, progress)
+        writer = _Writer(agent, plan, number, updates, load, progress)
         host, _, port = urlsplit(agent.url).netloc.rpartition(":")
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
@@ -161,14 +163,20 @@ class _Writer(asyncio.Protocol):
     """One stream of updates to one agent."""
 
     def __init__(
-        self, agent: Agent, plan: Plan, number: int, load: Load, progress: Callable[[int], None]
+        self,
+        agent: Agent,
+        plan: Plan,
+        number: int,
+        updates: Iterator[int],
+        load: Load,
+        progress: Callable[[int], None],
     ) -> None:
         self.finished: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._agent = agent
         self._pipeline = plan.pipeline
         self._traced_every = plan.traced_every
         self._keys = writer_key(plan, number)
-        self._updates = iter(range(number, plan.updates, plan.writers))
+        self._updates = updates
         self._load = load
         self._progress = progress
         self._outstanding: deque[tuple[float, bool]] = deque()

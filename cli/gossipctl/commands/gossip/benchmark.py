@@ -107,7 +107,7 @@ def _batch(invocation: Invocation, agents: int) -> int:
 
 
 def _traced_every(updates: int, writers: int) -> int:
-    """Writers take updates in turn: a step that shares a divisor with their number would sample only some of them."""
+    """Writers take updates more or less in turn: a step that shares a divisor with their number would sample only some of them."""
     step = max(1, updates // TRACED)
     while gcd(step, writers) > 1:
         step += 1
