@@ -67,7 +67,7 @@ class Broadcast:
             if unless is None or not unless():
                 self._send_from(frame, tree, unless)
         if self._lagging:
-            self._timer.due = self._lagging[0][0]
+            self._timer.set(self._lagging[0][0])
 
     # --- sending ----------------------------------------------------------------------------------
 
@@ -88,7 +88,7 @@ class Broadcast:
             self._send_from(frame, tree + 1, unless)
         else:
             self._lagging.append((self._ctx.now.mono + TREE_LAG, frame, tree + 1, unless))
-            self._timer.due = self._lagging[0][0]
+            self._timer.set(self._lagging[0][0])
 
     def _start(self, frame: Frame, hop: int, byte: int) -> None:
         targets = self._targets_of(self._ctx.name, byte)

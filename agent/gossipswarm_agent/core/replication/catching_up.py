@@ -100,7 +100,7 @@ class CatchingUp:
         self._since = self._ctx.now.mono
         self._new.clear()
         self._goals.clear()
-        self._timer.due = self._ctx.now.mono
+        self._timer.set(self._ctx.now.mono)
         self._ctx.effects.append(Notify("behind", {"reason": self.why_not}))
 
     # --- learning ---------------------------------------------------------------------------------
@@ -182,7 +182,7 @@ class CatchingUp:
 
     def _ask_others(self) -> None:
         now = self._ctx.now.mono
-        self._timer.due = now + ASK_INTERVAL
+        self._timer.set(now + ASK_INTERVAL)
         self._look()
         if self.done or self._membership.outranked:
             return

@@ -95,7 +95,7 @@ class Comparison:
 
     def _on_schedule(self) -> None:
         ctx, state = self._ctx, self._state
-        self._next.due = ctx.now.mono + self._interval() * ctx.rng.uniform(0.9, 1.1)
+        self._next.set(ctx.now.mono + self._interval() * ctx.rng.uniform(0.9, 1.1))
         # While vectors differ they say what is missing, at a hundredth of the cost.
         if ctx.settings.anti_entropy and self._sweep is None and not self._in_flight():
             for peer in self._peers.choose(1):
@@ -104,7 +104,7 @@ class Comparison:
 
     def _start(self, number: int, peer: str, token: int | None, stale: Ranges | None) -> None:
         self._sweep = _Sweep(number, peer, self._ctx.now.mono, token, stale)
-        self._timeout.due = self._ctx.now.mono + TIMEOUT
+        self._timeout.set(self._ctx.now.mono + TIMEOUT)
 
     def _give_up(self) -> None:
         sweep, self._sweep = self._sweep, None

@@ -80,7 +80,7 @@ class Healing:
         for region in [region for region, due in self._again.items() if due <= now]:
             del self._again[region]
             self._exchange(region)
-        self._timer.due = min(self._again.values(), default=inf)
+        self._timer.set(min(self._again.values(), default=inf))
 
     def _heal(self, region: str) -> None:
         if region in self._regions.closed:
@@ -89,7 +89,7 @@ class Healing:
         if self._regions.is_relay:
             self._exchange(region)
             self._again[region] = self._ctx.now.mono + AGAIN
-            self._timer.due = min(self._again.values())
+            self._timer.set(min(self._again.values()))
 
     def _exchange(self, region: str) -> None:
         for relay in self._regions.relays(region):

@@ -113,7 +113,7 @@ class Holders:
         now = self._ctx.now.mono
         for token in [token for token, each in self._questions.items() if each.due <= now]:
             self._advance(token)
-        self._timer.due = min((each.due for each in self._questions.values()), default=inf)
+        self._timer.set(min((each.due for each in self._questions.values()), default=inf))
 
     def handle_reply(self, message: HoldReply) -> None:
         """Somebody holds all that was asked about, or goes as well."""

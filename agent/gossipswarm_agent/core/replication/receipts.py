@@ -299,7 +299,7 @@ class Receipts:
             if traced.asked < len(ASK_AFTER):
                 self._ask_at(now + ASK_AFTER[traced.asked], dot)
         if self._open:
-            self._timer.due = self._open[0][0]
+            self._timer.set(self._open[0][0])
 
     def ask_again(self) -> None:
         """A cut has ended, maybe long after the last question: ask about the newest writes, and those that somebody waits for."""

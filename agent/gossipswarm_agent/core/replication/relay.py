@@ -263,7 +263,7 @@ class Relay:
         while self._handed and self._handed[0].due <= now:
             lost.append(self._handed.popleft())
         if self._handed:
-            self._echo_timer.due = self._handed[0].due
+            self._echo_timer.set(self._handed[0].due)
         if lost:
             # Slow is not lost: be more patient from now on, and leave only a relay that is silent.
             self._echo = min(ECHO_LIMIT / 4, 2 * max(self._echo, ECHO_SECONDS / 4))

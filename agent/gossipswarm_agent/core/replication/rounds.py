@@ -125,4 +125,4 @@ class Rounds:
                 rumor.left -= 1
         self._hot = [rumor for rumor in self._hot if rumor.left > 0]
         if self._hot:
-            self._timer.due = self._next_round()
+            self._timer.set(self._next_round())

@@ -60,7 +60,7 @@ class Stability:
         """There may be deletions now."""
         if not self._looking.is_set and self._state.tombstone_count:
             # Whoever is asked about a large deletion that is still on its way fetches it a second time.
-            self._looking.due = self._ctx.now.mono + LOOK + self._state.tombstone_count / SPREADING
+            self._looking.set(self._ctx.now.mono + LOOK + self._state.tombstone_count / SPREADING)
             self._wait()
 
     def handle(self, message: Stable) -> None:
@@ -69,7 +69,7 @@ class Stability:
             self.stable[origin] = max(last, self.stable.get(origin, 0))
         if not self._collecting.is_set:
             within = SPREAD + self._state.tombstone_count / PACE
-            self._collecting.due = self._ctx.now.mono + self._ctx.rng.uniform(0.0, within)
+            self._collecting.set(self._ctx.now.mono + self._ctx.rng.uniform(0.0, within))
         self._wait()
 
     def _collect(self) -> None:
@@ -80,10 +80,10 @@ class Stability:
         if not self._state.tombstone_count:
             self._delay, self._deleted = LOOK, {}
         elif not self._is_to_ask():
-            self._looking.due = now + AWAY
+            self._looking.set(now + AWAY)
         else:
             asked, self._deleted = self._deleted, self._state.deletions()
-            self._looking.due = now + (self._delay if self._deleted else AWAY)
+            self._looking.set(now + (self._delay if self._deleted else AWAY))
             if asked:
                 self._delay = min(LOOK_LIMIT, 2 * self._delay)
                 everybody = len(self._membership.live())

@@ -151,7 +151,7 @@ class Sync:
     def _next_digests(self) -> None:
         self._recent_large()  # which lets go of an old one
         # Jitter keeps the agents of one machine from stepping together.
-        self._digests.due = self._ctx.now.mono + self._interval() * self._ctx.rng.uniform(0.9, 1.1)
+        self._digests.set(self._ctx.now.mono + self._interval() * self._ctx.rng.uniform(0.9, 1.1))
         interval = self._ctx.settings.interval / 1000
         self._pace = min(IDLE_INTERVAL, max(self._pace, interval) * BACKOFF)
         self._send_digests()
@@ -352,7 +352,7 @@ class Sync:
     def noticed(self, sender: str) -> None:
         """A batch from this agent left a gap below it: pull if it does not close by itself."""
         if not self._gap_timer.is_set:
-            self._gap_timer.due = self._ctx.now.mono + self._gap_grace()
+            self._gap_timer.set(self._ctx.now.mono + self._gap_grace())
             self._gaps = self._state.vector.gaps()
         self._gap_source = sender
 
@@ -366,7 +366,7 @@ class Sync:
             return
         lasting = common(self._gaps, gaps)
         self._gaps = gaps
-        self._gap_timer.due = self._ctx.now.mono + self._gap_grace()
+        self._gap_timer.set(self._ctx.now.mono + self._gap_grace())
         member = self._membership.members.get(self._gap_source or "")
         chosen = [member] if member is not None else self._peers.choose(1)
         if chosen and lasting:

@@ -14,9 +14,11 @@ from msgspec import Meta
 from gossipswarm_agent.core import paths
 from gossipswarm_agent.core.errors import WriteRefused
 from gossipswarm_agent.core.store.reading import Reader
-from gossipswarm_agent.core.store.trials import tried, with_trial
+from gossipswarm_agent.core.store.trials import TRIALS, tried, with_trial
 
 PREFIX: Final = "flags"
+ROOTS: Final = (PREFIX, TRIALS)
+"""Below which definitions may stand."""
 MAX_ITEMS: Final = 100
 """Of each list in what is said of who asks."""
 MAX_STEPS: Final = 10_000

@@ -23,6 +23,7 @@ Held: TypeAlias = Row | tuple[Row, ...] | None
 
 _MEMO: Final = "joined"
 _NOTHING_REPLACED: Final = Replaced(())
+_key_of: Final = attrgetter("key")
 _hash_of: Final = attrgetter("hash")
 
 
@@ -73,7 +74,7 @@ def join(batch: Batch, held: Sequence[Held]) -> Joined:
 
 def _join(batch: Batch, held: Sequence[Held]) -> Joined:
     if not held and not batch.deleted:
-        rows = {row.key: row for row in batch.rows}
+        rows = dict(zip(map(_key_of, batch.rows), batch.rows, strict=True))
         if len(rows) == len(batch.keys):
             keys = tuple(rows)
             return Joined(rows, keys, keys, sum(map(_hash_of, batch.rows)))

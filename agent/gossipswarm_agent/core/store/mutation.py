@@ -64,9 +64,11 @@ class Overlay:
             return store.rows(key)
         return (store.collected[key],) if key in store.collected else ()
 
-    def holds(self, key: str) -> bool:
-        """Whether a key is a leaf, deleted or not; costs next to nothing."""
-        return key in self._planned or key in self._store.leaves
+    def has_any(self, keys: Sequence[str]) -> bool:
+        """Whether one of these keys is a leaf, deleted or not; costs next to nothing."""
+        return not (
+            self._planned.keys().isdisjoint(keys) and self._store.leaves.keys().isdisjoint(keys)
+        )
 
     def below(self, key: str, after: str = "") -> Sequence[str]:
         """Leaves strictly below a key, in order."""
@@ -93,12 +95,11 @@ class Overlay:
         self._planned[key] = row
         if self.has_below(key) and has_value((row,)):
             self._overlaps.add(key)
-        for above in paths.ancestors(key):
-            if above in self._interior:
-                break  # and so is all above it
-            self._interior.add(above)
-            if self.holds(above) and has_value(self.rows(above)):
-                self._overlaps.add(above)
+        above = paths.ancestors(key)
+        if above and above[0] not in self._interior:  # or all above it are, too
+            if self.has_any(above):
+                self._overlaps.update(each for each in above if has_value(self.rows(each)))
+            self._interior.update(above)
 
     def begin(self) -> None:
         """``undo`` goes back to here."""
@@ -233,7 +234,8 @@ class Plan:
         rows = self.rows[self._start :]
         if self._overlay.has_below(schemas.SCHEMAS):
             self._check_schemas(rows, within)
-        flags.check(self._reader, [row.key for row in rows])
+        if any(map(self._overlay.has_below, flags.ROOTS)):
+            flags.check(self._reader, [row.key for row in rows])
 
     def _refuse_beyond(self, within: Sequence[str], key: str) -> None:
         """Raises NotPermitted if the mutation in hand changes, or tells of, what lies elsewhere: a value above its key,
@@ -334,10 +336,11 @@ class Plan:
         self._above_draft.update(paths.ancestors(key))
 
     def _open_above(self, key: str) -> None:
-        # The shortest first: what comes out of it may lie above ``key`` as well.
-        for above in reversed(paths.ancestors(key)):
-            if self._draft or self._overlay.holds(above):
-                self._open(above)
+        above = paths.ancestors(key)
+        if self._overlay.has_any(above):
+            # The shortest first: what comes out of it may lie above ``key`` as well.
+            for each in reversed(above):
+                self._open(each)
 
     def _open(self, key: str) -> None:
         """Make way for leaves below ``key``: a value there goes, but the members of an object that was stored

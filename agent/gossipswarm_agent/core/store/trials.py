@@ -7,17 +7,17 @@ from typing import Any, Final
 from gossipswarm_agent.core import paths
 from gossipswarm_agent.core.store.reading import Reader
 
-_ROOT: Final = "canary"
+TRIALS: Final = "canary"
 
 
 def trial_key(region: str, key: str) -> str:
     """Where versions of a key on trial stand for this region."""
-    return f"{_ROOT}.{paths.escape(region)}.{key}"
+    return f"{TRIALS}.{paths.escape(region)}.{key}"
 
 
 def tried(leaf: str) -> tuple[str, str] | None:
     """Where the trials of a region stand, and the key that this leaf of them is about; None for other leaves."""
-    if not leaf.startswith(f"{_ROOT}."):
+    if not leaf.startswith(f"{TRIALS}."):
         return None
     segments = paths.split(leaf)
     return (paths.join(segments[:2]), paths.join(segments[2:])) if len(segments) > 2 else None
