@@ -7,7 +7,7 @@ import pytest
 from gossipswarm_agent.core.replication import catching_up
 from gossipswarm_simulator.network import Link
 from gossipswarm_simulator.world import World
-from support.core.swarms import EAST, WEST, node, small_world, traffic
+from support.core.swarms import EAST, WEST, isolate, node, small_world, traffic, values
 
 CENTRAL = "eu-central"
 
@@ -122,3 +122,24 @@ def test_journal_with_holes_is_refilled_first(world: World) -> None:
     assert not caught_up(world, name)
     world.network.heal()
     world.run_until(lambda: caught_up(world, name), 20.0)
+
+
+@pytest.mark.parametrize("had_spread", [True, False])
+@pytest.mark.parametrize("has_snapshot", [True, False])
+def test_own_write_lost_to_damage_leaves_no_gap(had_spread: bool, has_snapshot: bool) -> None:
+    world, name = small_world(1, anti_entropy=False), f"{EAST}-1"
+    disk = world.agents[name].disk
+    if has_snapshot:
+        disk.records = list(node(world, name).snapshot())
+    if not had_spread:
+        isolate(world, name)
+    for key in "abc":
+        world.write(name, key, 1)
+        world.run(0.01)
+    world.run(0.05)
+    world.crash(name)
+    disk.records.remove(world.written[1])
+    world.network.heal()
+    world.start(name, damaged=True)
+    world.run_until(world.converged, 5.0)
+    assert [values(world, key) for key in "abc"] == [{1}, {1 if had_spread else None}, {1}]

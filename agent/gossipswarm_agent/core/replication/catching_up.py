@@ -177,6 +177,7 @@ class CatchingUp:
         self._timer.cancel()
         if not self.done:
             self.done = self._state.caught_up = True
+            self._state.close_own_gaps()
             self._ctx.effects.append(Notify("caught-up", {"alone": self.alone}))
             self._ctx.effects.append(Append(self._state.identity_record()))
 

@@ -68,8 +68,6 @@ class State:
         self._reader = Reader(self._store, Policies(ctx.settings))
         self._tombstones = Tombstones(self._store)
         self.feed = ChangeFeed(self._store)
-        self._is_damaged = False
-        """Parts of the journal were lost."""
         self._restored_sequence = 0
 
     # --- writing ----------------------------------------------------------------------------------
@@ -303,8 +301,6 @@ class State:
                 self._tombstones.note(message.collected.items())
                 if trust_seen:
                     self.claim(message.ranges)
-                else:
-                    self._is_damaged = True
             case Identity():
                 self.origin = message.origin
                 self.sequence = message.sequence
@@ -316,12 +312,15 @@ class State:
 
     def restored(self) -> None:
         """The journal is replayed: what this agent writes from now on is new."""
-        highest = self.vector.highest(self.origin)
-        if highest and not self._is_damaged:
-            # Own writes are journalled before anybody is told: those that are not there were retracted.
-            self.vector.add(self.origin, 1, highest)
-        self.sequence = max(self.sequence, highest)
+        self.sequence = max(self.sequence, self.vector.highest(self.origin))
         self._restored_sequence = self.sequence
+
+    def close_own_gaps(self) -> None:
+        """Give up own writes that a damaged journal has lost and no peer has brought back, or everybody would wait for them for ever.
+
+        A comparison still finds those that somebody out of reach holds.
+        """
+        self.vector.add(self.origin, 1, self.sequence)
 
     def renumber(self, new_origin: str, first: int | None = None) -> Batch | None:
         """Write under a new origin from now on, because the old one's dots from ``first`` on were used before.
