@@ -87,7 +87,7 @@ def _replay(path: Path) -> int:
         return 1
     node = replay.node
     print(
-        f"{node.identity.name}: {node.writes_seen} writes seen, {node.state.leaf_count} leaves, "
+        f"{node.identity.name}: {node.state.vector.total} writes seen, {node.state.leaf_count} leaves, "
         f"state {node.state.state_hash:016x}, {node.membership.size} agents alive"
     )
     return 0

@@ -58,8 +58,8 @@ def test_suspended_agent_catches_up_before_it_says_so(world: World) -> None:
     world.write(f"{WEST}-1", "app", {"db": "new"})
     world.run(59.9)
     agent = node(world, name)
-    seen = agent.writes_seen
-    world.run_until(lambda: agent.writes_seen > seen or not caught_up(world, name), 1.0)
+    seen = agent.state.vector.total
+    world.run_until(lambda: agent.state.vector.total > seen or not caught_up(world, name), 1.0)
     assert not caught_up(world, name)
     world.run_until(lambda: caught_up(world, name), 5.0)
     assert agent.read("app").value == {"db": "new"}

@@ -36,7 +36,7 @@ async def test_what_was_recorded_happens_again(tmp_path: Path):
                 )
             await until(lambda: agent.node.state.state_hash == other.node.state.state_hash)
         expected = (
-            f"recorded: {agent.node.writes_seen} writes seen, {agent.node.state.leaf_count} leaves, "
+            f"recorded: {agent.node.state.vector.total} writes seen, {agent.node.state.leaf_count} leaves, "
             f"state {agent.node.state.state_hash:016x}, 1 agents alive"
         )
         counters = agent.node.counters

@@ -52,7 +52,7 @@ from gossipswarm_agent.core.replication.broadcast import (
 from gossipswarm_agent.core.replication.holders import Holders
 from gossipswarm_agent.core.replication.replicator import Replicator
 from gossipswarm_agent.core.replication.stability import Stability
-from gossipswarm_agent.core.results import Change, Reading
+from gossipswarm_agent.core.results import Reading
 from gossipswarm_agent.core.settings import Settings
 from gossipswarm_agent.core.store.state import State
 from gossipswarm_agent.core.wire import messages as wire
@@ -312,12 +312,3 @@ class Node:
     def read(self, key: str) -> Reading | None:
         """Visible value of a key; ``""`` is all but the swarm's own part."""
         return self.state.read(key)
-
-    @property
-    def writes_seen(self) -> int:
-        """How many writes of the swarm this agent has: it never falls while its data is there."""
-        return self.state.vector.total
-
-    def change(self, key: str) -> Change:
-        """Visible value of a leaf, as watchers get it."""
-        return self.state.change(key)

@@ -13,7 +13,7 @@ from typing import Final, TypeAlias
 
 from gossipswarm_agent.core import paths
 from gossipswarm_agent.core.store.change_feed import within
-from gossipswarm_agent.core.store.extraction import without_rows
+from gossipswarm_agent.core.store.extraction import in_parts, without_rows
 from gossipswarm_agent.core.store.state import State
 from gossipswarm_agent.core.store.tokens import TOKENS
 from gossipswarm_agent.core.store.versions import VersionVector, without
@@ -161,12 +161,8 @@ def _shown(rows: Iterable[Row], prefixes: Prefixes) -> list[Row]:
 
 def _pieces(rows: Iterable[Row], claims: Ranges, number: int) -> Iterator[bytes]:
     """Frames with these rows; the last one has the claims and the number."""
-    previous: list[bytes] = []
-    for batch in pack(rows, PIECE_BYTES):
-        if previous:
-            yield encode(Rows(0, previous))
-        previous = [encode_message(batch)]
-    yield encode(Rows(number, previous, claims))
+    for batches, is_last in in_parts(rows, PIECE_BYTES):
+        yield encode(Rows(number, batches, claims) if is_last else Rows(0, batches))
 
 
 def _portion(ranges: Ranges) -> Ranges:

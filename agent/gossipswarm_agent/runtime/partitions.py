@@ -122,7 +122,7 @@ class PartitionLog:
             return
         assert healing.end_ms is not None
         for key in keys[-LOOKED_AT:]:
-            change = self._node.change(key)
+            change = self._node.state.change(key)
             member = self._node.membership.members.get(change.origin)
             beyond = member is not None and member.region in self._beyond
             if beyond and change.updated_ms <= healing.end_ms:

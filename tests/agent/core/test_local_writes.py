@@ -23,6 +23,7 @@ from support.core.replicas import (
     mutations,
     new_state,
     put,
+    read_leaves,
     values,
     write,
 )
@@ -378,7 +379,7 @@ def test_reading_by_leaf_agrees_with_reading_at_once(several: list[Mutation]) ->
     for key in KEYS:
         reading = state.read(key)
         assert state.reader.summary(key).etag == ("" if reading is None else reading.etag)
-        for leaf, below in state.read_leaves(key):
+        for leaf, below in read_leaves(state, key):
             assert state.read(leaf).value == below.value or leaf in state._store.index.interior  # type: ignore[union-attr]
             change = state.change(leaf)
             assert (change.value, change.deleted) == (below.value, False)

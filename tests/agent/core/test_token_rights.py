@@ -24,7 +24,7 @@ from gossipswarm_agent.core.store.tokens import (
     prefixes,
     reaches,
 )
-from support.core.replicas import START_MS, mutate, mutations, new_state, settle
+from support.core.replicas import START_MS, mutate, mutations, new_state, read_leaves, settle
 
 names = st.text(st.sampled_from("ab.\\/$"), min_size=1, max_size=3)
 keys = st.lists(names, min_size=1, max_size=4).filter(lambda key: key[0][0] != "$")
@@ -82,7 +82,7 @@ def beyond(state, within):
     """Every leaf that these prefixes do not reach."""
     return [
         (key, reading.value, reading.version)
-        for key, reading in state.read_leaves("")
+        for key, reading in read_leaves(state, "")
         if not reaches(within, key)
     ]
 

@@ -21,6 +21,7 @@ from support.core.replicas import (
     mutate,
     new_state,
     put,
+    read_leaves,
     received,
     settle,
     steps,
@@ -231,7 +232,7 @@ def test_collection_changes_nothing_that_can_be_read(
     for replica, collecting in zip(replicas, collects, strict=True):
         if collecting:
             replica.collect(floor)
-    assert all(replica.read_leaves("") == control.read_leaves("") for replica in replicas)
+    assert all(read_leaves(replica, "") == read_leaves(control, "") for replica in replicas)
     for turn, (action, who, what) in enumerate(after):
         at(replicas[who], START_MS + 2000 + 10 * turn)
         if action == "write":

@@ -18,7 +18,16 @@ from gossipswarm_agent.edge import frames
 from gossipswarm_agent.edge.attended import Attended
 from gossipswarm_agent.edge.feed import Feed, Prefixes, copied
 from gossipswarm_agent.edge.replica import Replica, held_prefixes
-from support.core.replicas import START_MS, at, exchange, mutations, new_state, put, write
+from support.core.replicas import (
+    START_MS,
+    at,
+    exchange,
+    mutations,
+    new_state,
+    put,
+    read_leaves,
+    write,
+)
 
 
 def deliver(replica: Replica, piece: bytes) -> set[str]:
@@ -404,11 +413,11 @@ def test_edge_converges_and_never_goes_back(story):
     assert whole.state.state_hash == agent.state_hash
     assert whole.state.read("") == agent.read("")
     assert whole.state.read("$swarm") == agent.read("$swarm")
-    assert whole.state.read_leaves("") == agent.read_leaves("")
+    assert read_leaves(whole.state, "") == read_leaves(agent, "")
     for replica in world.replicas[1:]:
         assert replica.vector.hash == agent.vector.hash
         for prefix in replica.prefixes or ():
-            assert replica.state.read_leaves(prefix) == agent.read_leaves(prefix)
+            assert read_leaves(replica.state, prefix) == read_leaves(agent, prefix)
 
 
 def test_keys_of_an_edge_below_others_are_left_out():

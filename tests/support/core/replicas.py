@@ -109,7 +109,7 @@ def facts(state: State) -> Any:
         state.vector.hash,
         state.read(""),
         state.read("$swarm"),
-        state.read_leaves(""),
+        read_leaves(state, ""),
         state.leaf_count,
         state.tombstone_count,
     )
@@ -190,3 +190,8 @@ def history(story: list[Any], **settings: Any) -> tuple[list[State], list[Batch]
         elif batches:
             replica.apply(batches[what % len(batches)])
     return replicas, batches
+
+
+def read_leaves(state: State, prefix: str) -> list[tuple[str, Any]]:
+    """The visible leaves at and below a prefix with their readings, in order."""
+    return [(key, state.reader.leaf(key)) for key in state.reader.leaves(prefix)]

@@ -75,6 +75,11 @@ class Member:
         self.labels = record.labels
         self.mark = _digest(f"{self.name}\0{self.incarnation}\0{self.host}\0{self.port}")
 
+    @property
+    def place(self) -> tuple[bool, Address, str]:
+        """What spread trees depend on: whether it lives, and where."""
+        return self.status < DEAD, self.address, self.region
+
     def record(self) -> MemberRecord:
         """The claim this agent would make."""
         return MemberRecord(
@@ -118,52 +123,29 @@ class MemberTable:
         return self.own if name == self.own.name else self.members.get(name)
 
     def put(self, record: MemberRecord, now: float) -> Member:
-        """Believe this claim about another member, whatever was believed before."""
-        member = self.members.get(record.name)
+        """Believe this claim, whatever was believed before."""
+        member, before = self.find(record.name), None
         if member is None:
             member = self.members[record.name] = Member(record, now)
-            if member.status < DEAD:
-                self.hash = (self.hash + member.mark) & _MASK
-            self._changed()
-            return member
-        before = (member.status < DEAD, member.address, member.region)
-        if member.status < DEAD:
-            self.hash = (self.hash - member.mark) & _MASK
-        if member.status != record.status:
-            member.since = now
-        member.adopt(record)
-        if member.status < DEAD:
-            self.hash = (self.hash + member.mark) & _MASK
-        if before != (member.status < DEAD, member.address, member.region):
+        else:
+            before = member.place
+            self._count(member, -1)
+            if member.status != record.status:
+                member.since = now
+            member.adopt(record)
+        self._count(member, 1)
+        if member.place != before:
             self._changed()
         return member
 
-    def set_status(self, member: Member, status: int, now: float) -> None:
-        """Change the status of a member at its present incarnation."""
-        was_live, is_live = member.status < DEAD, status < DEAD
-        member.status = status
-        member.since = now
-        if was_live != is_live:
-            self.hash = (self.hash + (member.mark if is_live else -member.mark)) & _MASK
-            self._changed()
-
-    def set_own(self, record: MemberRecord) -> None:
-        """This agent's claim about itself."""
-        if self.own.status < DEAD:
-            self.hash = (self.hash - self.own.mark) & _MASK
-        moved = (self.own.status, self.own.address, self.own.region)
-        self.own.adopt(record)
-        if self.own.status < DEAD:
-            self.hash = (self.hash + self.own.mark) & _MASK
-        if moved != (self.own.status, self.own.address, self.own.region):
-            self._changed()
-
     def drop(self, name: str) -> None:
         """Forget a member."""
-        member = self.members.pop(name)
-        if member.status < DEAD:
-            self.hash = (self.hash - member.mark) & _MASK
+        self._count(self.members.pop(name), -1)
         self._changed()
+
+    def _count(self, member: Member, sign: int) -> None:
+        if member.status < DEAD:
+            self.hash = (self.hash + sign * member.mark) & _MASK
 
     def live(self) -> Sequence[Member]:
         """Alive or suspect, without this agent."""

@@ -287,7 +287,6 @@ class Membership:
         for suspicion in (*ask, *over):
             member = self.members[suspicion.name]
             if not self.reachable(member.region):
-                self._suspicions.clear(suspicion.name)
                 self._set_status(member, ALIVE)
         for suspicion in ask:
             if suspicion.name in self._suspicions.open:
@@ -299,7 +298,6 @@ class Membership:
         records = [replace(member.record(), status=DEAD) for member in dead]
         self._news.flood(records)
         for member, record in zip(dead, records, strict=True):
-            self._suspicions.clear(member.name)
             self._set_status(member, DEAD)
             self._ctx.count("deaths_declared")
             # Only the living get the flood; should it be one of them after all, it must know.
@@ -424,7 +422,6 @@ class Membership:
         if outranked:
             self._joining.ask_soon()
             for name in list(self._suspicions.open):
-                self._suspicions.clear(name)
                 self._set_status(self.members[name], ALIVE)
 
     # --- changing the table -----------------------------------------------------------------------
@@ -435,20 +432,15 @@ class Membership:
         member = self._table.put(record, self._ctx.now.mono)
         if member.status != SUSPECT:
             self._suspicions.clear(member.name)
-        self._note_change(member, was_live, was_suspect)
-
-    def _set_status(self, member: Member, status: int) -> None:
-        was_live, was_suspect = member.status < DEAD, member.status == SUSPECT
-        self._table.set_status(member, status, self._ctx.now.mono)
-        self._note_change(member, was_live, was_suspect)
-
-    def _note_change(self, member: Member, was_live: bool, was_suspect: bool) -> None:
         if was_suspect != (member.status == SUSPECT):
             self.suspicion_version += 1
         if was_live and member.status >= DEAD:
             self._notify("member-down", member)
         elif not was_live and member.status < DEAD:
             self._notify("member-up", member)
+
+    def _set_status(self, member: Member, status: int) -> None:
+        self._put(replace(member.record(), status=status))
 
     def _notify(self, event: str, member: Member) -> None:
         detail = {
@@ -484,7 +476,6 @@ class Membership:
             if gone or (name in self._withdrawn and not self.reachable(member.region)):
                 self._forgotten.remember(name, member.incarnation)
                 if member.status < DEAD:
-                    self._suspicions.clear(name)
                     self._set_status(member, DEAD)
                 self._table.drop(name)
 

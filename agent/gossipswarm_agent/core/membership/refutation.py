@@ -42,16 +42,9 @@ class Refutation:
         self._conflicts: set[tuple[str, int]] = set()
         self.outranked = False
 
-    def claim(self, incarnation: int | None = None, status: int | None = None) -> None:
-        """Change what this agent claims of itself."""
-        own = self._table.own.record()
-        self._table.set_own(
-            replace(
-                own,
-                incarnation=own.incarnation if incarnation is None else incarnation,
-                status=own.status if status is None else status,
-            )
-        )
+    def claim(self, **changes: int) -> None:
+        """Change the ``incarnation`` or ``status`` that this agent claims of itself."""
+        self._table.put(replace(self._table.own.record(), **changes), self._ctx.now.mono)
 
     def hear(self, record: MemberRecord, sender: str) -> None:
         """Somebody claims something of this agent's name."""

@@ -45,55 +45,51 @@ def beaten(versions: Sequence[Row], policies: Policies) -> dict[Dot, Row]:
     return found
 
 
-class Conflicts:
-    """Conflicts of one store, past and open."""
+def settle(
+    store: Store, rows: Collection[Row], outcome: Outcome, reader: Reader
+) -> tuple[Sequence[str], list[Conflict]]:
+    """Leaves whose visible value the insertion of these rows may have changed, and the conflicts that it made."""
+    if not outcome.contended and not outcome.overlapped:
+        return outcome.changed, []
+    changed = list(outcome.changed)
+    found: list[Conflict] = []
+    for key, before in outcome.contended.items():
+        after = store.rows(key)
+        if _dots(reader.policies.visible(before)) != _dots(reader.policies.visible(after)):
+            changed.append(key)
+        found += _hidden_siblings(after, reader.policies)
+    for key in outcome.overlapped:
+        changed += [key, *store.below(key)]
+        found += _hidden_side(key, reader)
+    new = _dots(rows)
+    made = [each for each in found if new & {each.loser.dot, each.winner.dot}]
+    return tuple(dict.fromkeys(changed)), made
 
-    def __init__(self, store: Store) -> None:
-        self._store = store
 
-    def settle(
-        self, rows: Collection[Row], outcome: Outcome, reader: Reader
-    ) -> tuple[Sequence[str], list[Conflict]]:
-        """Leaves whose visible value the insertion of these rows may have changed, and the conflicts that it made."""
-        if not outcome.contended and not outcome.overlapped:
-            return outcome.changed, []
-        changed = list(outcome.changed)
-        found: list[Conflict] = []
-        for key, before in outcome.contended.items():
-            after = self._store.rows(key)
-            if _dots(reader.policies.visible(before)) != _dots(reader.policies.visible(after)):
-                changed.append(key)
-            found += _hidden_siblings(after, reader.policies)
-        for key in outcome.overlapped:
-            changed += [key, *self._store.below(key)]
-            found += _hidden_side(key, reader)
-        new = _dots(rows)
-        made = [each for each in found if new & {each.loser.dot, each.winner.dot}]
-        return tuple(dict.fromkeys(changed)), made
+def open_and_recorded(store: Store, reader: Reader) -> tuple[list[Conflict], list[Conflict]]:
+    """Conflicts that nobody has written over since, and all that are remembered, latest first."""
+    policies = reader.policies
+    overlaps = [each for key in store.overlaps for each in _hidden_side(key, reader)]
+    unsettled = [
+        each
+        for key, rows in store.siblings.items()
+        if policies.is_open(rows)
+        for each in _hidden_siblings(rows, policies)
+    ]
+    recorded = [*overlaps, *_past(store, policies)]
+    return _latest_first([*overlaps, *unsettled]), _latest_first(recorded)
 
-    def open_and_recorded(self, reader: Reader) -> tuple[list[Conflict], list[Conflict]]:
-        """Conflicts that nobody has written over since, and all that are remembered, latest first."""
-        store, policies = self._store, reader.policies
-        overlaps = [each for key in store.overlaps for each in _hidden_side(key, reader)]
-        unsettled = [
-            each
-            for key, rows in store.siblings.items()
-            if policies.is_open(rows)
-            for each in _hidden_siblings(rows, policies)
-        ]
-        recorded = [*overlaps, *self._past(policies)]
-        return _latest_first([*overlaps, *unsettled]), _latest_first(recorded)
 
-    def _past(self, policies: Policies) -> Iterator[Conflict]:
-        for key in sorted(self._store.history.forked):
-            versions = self._store.versions(key)
-            lost = beaten(versions, policies)
-            if not lost:
-                self._store.history.forked.discard(key)
-            label = policies.label(key)
-            for row in versions:
-                if row.dot in lost:
-                    yield Conflict(row, lost[row.dot], label)
+def _past(store: Store, policies: Policies) -> Iterator[Conflict]:
+    for key in sorted(store.history.forked):
+        versions = store.versions(key)
+        lost = beaten(versions, policies)
+        if not lost:
+            store.history.forked.discard(key)
+        label = policies.label(key)
+        for row in versions:
+            if row.dot in lost:
+                yield Conflict(row, lost[row.dot], label)
 
 
 def _latest_first(conflicts: list[Conflict]) -> list[Conflict]:

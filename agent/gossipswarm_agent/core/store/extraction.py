@@ -6,13 +6,11 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from typing import Any, Final
 
-from msgspec.structs import replace
-
 from gossipswarm_agent.core.store.history import age_of
 from gossipswarm_agent.core.store.store import Store
-from gossipswarm_agent.core.store.versions import VersionVector
-from gossipswarm_agent.core.wire.batch import pack
-from gossipswarm_agent.core.wire.messages import Delta, encode
+from gossipswarm_agent.core.store.versions import without
+from gossipswarm_agent.core.wire.batch import pack, ranges_of, runs_of
+from gossipswarm_agent.core.wire.messages import encode
 from gossipswarm_agent.core.wire.rows import Ranges, Row, dot_of
 
 SNAPSHOT_BYTES: Final = 256 << 10
@@ -20,31 +18,18 @@ SNAPSHOT_BYTES: Final = 256 << 10
 
 
 def without_rows(ranges: Ranges, rows: Iterable[Row]) -> Ranges:
-    """The part of these ranges that none of these rows belongs to."""
-    present = VersionVector()
-    for row in rows:
-        present.add(row.origin, row.sequence, row.sequence)
-    rest: Ranges = {}
-    for origin, spans in ranges.items():
-        gaps = [gap for low, high in spans for gap in present.unseen(origin, low, high)]
-        if gaps:
-            rest[origin] = gaps
-    return rest
+    """The part of these ranges that none of these rows, which are in the order of their dots, belongs to."""
+    return without(ranges, ranges_of(runs_of(rows)))
 
 
-def in_parts(bodies: Iterable[bytes], rest: Delta) -> Iterator[Delta]:
-    """One part a batch, and what is beside the batches with the last."""
+def in_parts(rows: Iterable[Row], limit_bytes: int) -> Iterator[tuple[list[bytes], bool]]:
+    """One encoded batch of about ``limit_bytes`` a part, and whether that is the last. Without rows it is the only one, and empty."""
     previous: list[bytes] = []
-    for body in bodies:
+    for batch in pack(rows, limit_bytes):
         if previous:
-            yield Delta(rest.sender, previous)
-        previous = [body]
-    yield replace(rest, batches=previous)
-
-
-def encoded_parts(rows: Iterable[Row], limit_bytes: int) -> Iterator[bytes]:
-    """These rows as encoded batches of about ``limit_bytes``; larger only where one dot is."""
-    return map(encode, pack(rows, limit_bytes))
+            yield previous, False
+        previous = [encode(batch)]
+    yield previous, True
 
 
 def snapshot_batches(store: Store) -> Iterator[bytes]:
@@ -61,4 +46,4 @@ def snapshot_batches(store: Store) -> Iterator[bytes]:
 
 def _sorted_parts(rows: list[Row], order: Callable[[Row], Any]) -> Iterator[bytes]:
     rows.sort(key=order)
-    yield from encoded_parts(rows, SNAPSHOT_BYTES)
+    yield from map(encode, pack(rows, SNAPSHOT_BYTES))

@@ -20,10 +20,9 @@ from gossipswarm_agent.core.results import Change, Reading, Revision
 from gossipswarm_agent.core.store import past
 from gossipswarm_agent.core.store.applied import Applied
 from gossipswarm_agent.core.store.change_feed import ChangeFeed
-from gossipswarm_agent.core.store.conflicts import Conflict, Conflicts
+from gossipswarm_agent.core.store.conflicts import Conflict, open_and_recorded, settle
 from gossipswarm_agent.core.store.epochs import issue_again
 from gossipswarm_agent.core.store.extraction import (
-    encoded_parts,
     in_parts,
     snapshot_batches,
     without_rows,
@@ -64,7 +63,6 @@ class State:
         self.vector = VersionVector()
         """Everything seen: rows that were applied, and dots that were claimed without any."""
         self._store = Store()
-        self._conflicts = Conflicts(self._store)
         self._reader = Reader(self._store, Policies(ctx.settings))
         self._tombstones = Tombstones(self._store)
         self.feed = ChangeFeed(self._store)
@@ -98,7 +96,7 @@ class State:
     def _insert(self, batch: Batch) -> tuple[Sequence[str], list[Conflict]]:
         """Join rows in; what changed to the eye, and the conflicts that this made."""
         self._store.history.keep(self._ctx.settings)
-        return self._conflicts.settle(batch.rows, self._store.insert(batch), self.reader)
+        return settle(self._store, batch.rows, self._store.insert(batch), self.reader)
 
     # --- what comes from others -------------------------------------------------------------------
 
@@ -135,7 +133,7 @@ class State:
 
     def conflicts(self) -> tuple[list[Conflict], list[Conflict]]:
         """Conflicts that nobody has written over since, and all that are remembered, latest first."""
-        return self._conflicts.open_and_recorded(self.reader)
+        return open_and_recorded(self._store, self.reader)
 
     # --- the past ---------------------------------------------------------------------------------
 
@@ -157,13 +155,11 @@ class State:
         known = self.vector.known(ranges)
         rows = self._store.written(known, ever=True)
         claims = without_rows(known, rows)
-        rest = Delta(
-            self._ctx.name,
-            [],
-            claims=claims,
-            collected=self._tombstones.among(claims),
-        )
-        return in_parts(encoded_parts(rows, limit_bytes), rest)
+        for batches, is_last in in_parts(rows, limit_bytes):
+            if is_last:
+                yield Delta(self._ctx.name, batches, claims, self.lost_among(claims))
+            else:
+                yield Delta(self._ctx.name, batches)
 
     @property
     def state_hash(self) -> int:
@@ -227,12 +223,6 @@ class State:
     def read(self, key: str) -> Reading | None:
         """The visible value of a key, assembled; ``""`` is everything but the swarm's own part."""
         return self.reader.read(key)
-
-    def read_leaves(self, prefix: str) -> list[tuple[str, Reading]]:
-        """The visible leaves at and below a prefix, in order."""
-        reader = self.reader
-        readings = ((key, reader.leaf(key)) for key in reader.leaves(prefix))
-        return [(key, reading) for key, reading in readings if reading is not None]
 
     def keys(self, prefix: str = "", limit: int = 1000, after: str = "") -> list[str]:
         """Keys of visible leaves at and below a prefix that come after ``after``, in order, ``limit`` at most."""

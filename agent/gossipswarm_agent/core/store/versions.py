@@ -64,8 +64,8 @@ class VersionVector:
 
     def includes(self, seen: dict[str, int], ahead: Ranges) -> bool:
         """Whether everything that this other vector has seen was seen here."""
-        return not any(self.unseen(origin, 1, last) for origin, last in seen.items()) and not any(
-            self.unseen(origin, *span) for origin, spans in ahead.items() for span in spans
+        return not any(self._unseen(origin, 1, last) for origin, last in seen.items()) and not any(
+            self._unseen(origin, *span) for origin, spans in ahead.items() for span in spans
         )
 
     def add_batch(self, batch: Batch) -> Ranges:
@@ -123,7 +123,7 @@ class VersionVector:
             self.ahead.pop(origin, None)
         return fresh
 
-    def unseen(self, origin: str, first: int, last: int) -> list[tuple[int, int]]:
+    def _unseen(self, origin: str, first: int, last: int) -> list[tuple[int, int]]:
         """The ranges of ``first..last`` that were not seen yet."""
         top = self.seen.get(origin, 0)
         if last <= top:
