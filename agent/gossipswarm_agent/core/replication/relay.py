@@ -35,12 +35,12 @@ BUSY_RANGE: Final = (5.0, 60.0)
 """Bounds of the writes a second above which writes are merged."""
 SLOW_LAG: Final = 0.05
 """Seconds of lateness that halve that rate."""
-WINDOW_LAG: Final = 0.01
-"""Seconds of lateness that double the window."""
 CALM_SHARE: Final = 0.7
 """Of that rate, below which it is left again."""
 STREAM_DATAGRAMS: Final = 1500.0
 """Datagrams a second that a region's stream may cost the swarm: 10 batches a second at 150 agents."""
+HEAVY_RATE: Final = 1000.0
+"""Writes a second that halve that, as long as they fill no datagram."""
 BURST_SECONDS: Final = 0.05
 BURST_RATE: Final = 5000.0
 """Pause between two bursts of full datagrams, from so many writes a second on; below that it shrinks with the rate. Waking up costs
@@ -252,8 +252,10 @@ class Relay:
         pause = BURST_SECONDS * min(1.0, self._rate / BURST_RATE)
         if self._pending_bytes >= self._limit:
             return pause
-        # Longer where the machine is behind: a batch costs each agent of it much the same, whatever is in it.
-        window = self._size() / STREAM_DATAGRAMS * (1 + self._lag / WINDOW_LAG)
+        # Longer under heavy load, and where the machine is behind: a batch costs an agent much the same, whatever is in it.
+        window = (
+            self._size() / STREAM_DATAGRAMS * (1 + self._rate / HEAVY_RATE + self._lag / SLOW_LAG)
+        )
         return min(LONGEST_WINDOW, max(pause, window))
 
     def _take_back(self) -> None:
