@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any, Final, NamedTuple
+from unittest.mock import patch
 
 import aiohttp
 import uvloop
@@ -133,6 +134,8 @@ async def _swarm(name: str, network: Network) -> AsyncIterator[tuple[Program, li
         directory = Path(
             stack.enter_context(tempfile.TemporaryDirectory(prefix="gossipswarm-bench-"))
         )
+        # A peer stands for many writers, whose writes would not share datagrams.
+        stack.enter_context(patch("gossipswarm_agent.core.replication.relay.UPLINK_SECONDS", 0.0))
         key = secrets.token_bytes(32)
         (directory / "keys").write_bytes(base64.b64encode(key))
         declared = {**PEERS, name: REGION}

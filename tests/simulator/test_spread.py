@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from gossipswarm_agent.core.events import Received
 from gossipswarm_agent.core.replication.broadcast import UPLINK
 from gossipswarm_agent.core.replication.receipts import ASK_AFTER
-from gossipswarm_agent.core.replication.relay import STREAM_DATAGRAMS
+from gossipswarm_agent.core.replication.relay import STREAM_DATAGRAMS, UPLINK_SECONDS
 from gossipswarm_agent.core.settings import Settings, merge
 from gossipswarm_agent.core.wire.frames import Frame, Inbound
 from gossipswarm_agent.core.wire.messages import Ack, Delta, LinkState, decode, encode
@@ -354,6 +354,17 @@ def test_busy_write_waits_for_one_window() -> None:
     took = [ms for each in world.nodes() for ms in each.receipts.samples]
     assert len(took) == 50
     assert max(took) / 1000 < 1.4 * window
+
+
+def test_fast_writer_sends_several_writes_in_a_datagram() -> None:
+    world = small_world(1, per_region=5, regions=(EAST,))
+    writer = next(name for name in world.agents if name not in relays(world, EAST))
+    load(world, [writer], 1000, 1000)
+    received = traffic(world)
+    load(world, [writer], 1000, 500)
+    world.run_until(world.converged, 2 * UPLINK_SECONDS)
+    assert received["Batch"] < 500 / 2
+    assert count(world, "updates_in_repair") == count(world, "relay_echo_missed") == 0
 
 
 def test_one_write_of_many_leaves_is_no_burst() -> None:

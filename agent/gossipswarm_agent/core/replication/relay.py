@@ -26,7 +26,6 @@ from gossipswarm_agent.core.replication.broadcast import CROSSLINK, UPLINK, Broa
 from gossipswarm_agent.core.timers import Timer
 from gossipswarm_agent.core.wire.batch import merge, ranges_of, split, within
 from gossipswarm_agent.core.wire.frames import Address, Frame
-from gossipswarm_agent.core.wire.messages import decode
 from gossipswarm_agent.core.wire.rows import Batch
 
 TREE_DATAGRAMS: Final = 9000.0
@@ -49,6 +48,8 @@ LONGEST_WINDOW: Final = 0.2
 """Seconds for which a relay holds rows back at most."""
 CROSSLINK_SECONDS: Final = 0.025
 """For which it holds them back from other relays at most. That costs one datagram a region, and a write waits for one window, not two."""
+UPLINK_SECONDS: Final = 0.05
+"""Between two datagrams of a writer to its relay, from twice ``HEAVY_RATE`` on; below that it shrinks with the rate."""
 SAVED_WINDOWS: Final = 2
 """Unused windows that a relay may make up for, as in a token bucket: the first writes after a pause wait for nothing."""
 _DECAY: Final = 2.8
@@ -78,20 +79,24 @@ class _Handed(msgspec.Struct):
 class _Gathered:
     """Batches that wait to be merged until the timer runs out."""
 
-    __slots__ = ("batches", "hop", "timer")
+    __slots__ = ("batches", "hop", "size", "timer")
 
     def __init__(self, timer: Timer) -> None:
         self.timer = timer
         self.batches: list[Batch] = []
         self.hop = 0
         """The most that any of them took."""
+        self.size = 0
+        """Encoded bytes."""
 
-    def add(self, batch: Batch, hop: int) -> None:
+    def add(self, batch: Batch, size: int, hop: int) -> None:
         self.batches.append(batch)
+        self.size += size
         self.hop = max(self.hop, hop)
 
     def take(self) -> tuple[list[Batch], int]:
-        taken, self.batches, self.hop = (self.batches, self.hop), [], 0
+        taken = self.batches, self.hop
+        self.batches, self.size, self.hop = [], 0, 0
         self.timer.cancel()
         return taken
 
@@ -124,6 +129,9 @@ class Relay:
         self._handed: deque[_Handed] = deque()
         self._avoid: dict[str, float] = {}
         self._heard: dict[str, float] = {}
+        self._for_relay = _Gathered(ctx.timers.add(self._flush_to_relay))
+        """Own writes that follow the last ones closely."""
+        self._handed_at = -math.inf
         self._for_home = _Gathered(ctx.timers.add(self._flush))
         """What goes down this relay's tree next, and is applied here then."""
         self._for_others = _Gathered(ctx.timers.add(self._flush_to_others))
@@ -131,7 +139,6 @@ class Relay:
         relays raise each other's for ever."""
         self._gathered: dict[str, int] = {}
         """Origin to the last of its writes among all these."""
-        self._pending_bytes = 0
         self._window_from = -math.inf
         """When the last batch left, or earlier by the windows that were not used."""
         self._echo_timer = ctx.timers.add(self._take_back)
@@ -170,21 +177,39 @@ class Relay:
             return False
         if relay.name == self._ctx.name:
             self.gather(batch, len(frame.body), 0, self._ctx.region)
+            return True
+        waiting, pause = self._for_relay, UPLINK_SECONDS * min(1.0, self._rate / (2 * HEAVY_RATE))
+        waiting.add(batch, len(frame.body), 0)
+        if waiting.size >= self._limit or self._ctx.now.mono >= self._handed_at + pause:
+            self._flush_to_relay()
         else:
-            self._hand(batch, frame, relay, attempts=1)
+            # Later than it may leave: as a rule the next write takes it along, and nobody has to wake up for it.
+            waiting.timer.no_later_than(self._handed_at + 1.5 * pause)
         return True
 
-    def _hand(self, batch: Batch, frame: Frame, relay: Member, attempts: int) -> None:
-        origin, first, dots, _ = batch.runs[-1]
+    def _flush_to_relay(self) -> None:
+        self._handed_at = self._ctx.now.mono
+        self._hand(self._for_relay.take()[0], attempts=1)
+
+    def _hand(self, batches: list[Batch], attempts: int) -> None:
+        """To one relay after the other; only then over the own trees, which cost the swarm a hundred times as much."""
+        batch, relay = merge(batches, self._ctx.name), self._choose(self._ctx.region)
+        frames = map(Frame, split(batch, self._limit))
+        if attempts > ATTEMPTS or relay is None or relay.name == self._ctx.name:
+            for frame in frames:
+                self._spread.send(frame)
+            return
         now = self._ctx.now.mono
-        patience = min(ECHO_LIMIT, max(ECHO_SECONDS, 4 * self._echo)) * attempts
-        last = first + dots - 1
-        self._handed.append(_Handed(origin, last, now, now + patience, batch, relay.name, attempts))
-        self._echo_timer.no_later_than(now + patience)
+        due = now + min(ECHO_LIMIT, max(ECHO_SECONDS, 4 * self._echo)) * attempts
+        origin, first, dots, _ = batch.runs[-1]
+        self._handed.append(
+            _Handed(origin, first + dots - 1, now, due, batch, relay.name, attempts)
+        )
+        self._echo_timer.no_later_than(due)
         if len(self._handed) > HANDED_LIMIT:
             self._handed.popleft()
             self._ctx.count("relay_handed_overflow")
-        self._ctx.effects.append(Send((relay.address,), frame, 1, UPLINK))
+        self._ctx.effects += [Send((relay.address,), frame, 1, UPLINK) for frame in frames]
 
     def returned(self, origin: str, last: int) -> None:
         """A batch of ours came back down the tree."""
@@ -219,10 +244,10 @@ class Relay:
             self._flush()  # or a dot would be in one batch twice
         for origin, first, dots, _ in batch.runs:
             self._gathered[origin] = max(self._gathered.get(origin, 0), first + dots - 1)
-        self._for_home.add(batch, hop)
+        self._for_home.add(batch, size, hop)
         if region == self._ctx.region:
             self._for_others.timer.no_later_than(self._ctx.now.mono + CROSSLINK_SECONDS)
-            self._for_others.add(batch, hop)
+            self._for_others.add(batch, size, hop)
         elif relays := self._relays_beyond(region):
             # Only what is new here: relays whose views differ could hand it round in a circle.
             fresh = self._absorb(batch, hop, batch.sender, None)
@@ -239,18 +264,17 @@ class Relay:
         return False
 
     def _wait(self, size: int) -> None:
-        before = self._pending_bytes
-        self._pending_bytes += size
-        if self._pending_bytes >= BURST_BYTES:
+        pending = self._for_home.size
+        if pending >= BURST_BYTES:
             self._flush()
-        elif not self._for_home.timer.is_set or before < self._limit <= self._pending_bytes:
+        elif not self._for_home.timer.is_set or pending - size < self._limit <= pending:
             due = max(self._ctx.now.mono, self._window_from + self._window())
             self._for_home.timer.no_later_than(due)
 
     def _window(self) -> float:
         """Seconds between two batches of the stream."""
         pause = BURST_SECONDS * min(1.0, self._rate / BURST_RATE)
-        if self._pending_bytes >= self._limit:
+        if self._for_home.size >= self._limit:
             return pause
         # Longer under heavy load, and where the machine is behind: a batch costs an agent much the same, whatever is in it.
         window = (
@@ -273,19 +297,7 @@ class Relay:
                 if self._heard.get(relay, 0.0) + ECHO_SECONDS < now:
                     self._avoid[relay] = now + AVOID_SECONDS
             self._ctx.count("relay_echo_missed", len(lost))
-            self._hand_again(lost)
-
-    def _hand_again(self, lost: list[_Handed]) -> None:
-        """Another relay first; only then the own trees, which cost the swarm a hundred times as much."""
-        attempts = 1 + min(each.attempts for each in lost)
-        relay = self._choose(self._ctx.region)
-        for frame in self._frames([each.batch for each in lost]):
-            if attempts > ATTEMPTS or relay is None or relay.name == self._ctx.name:
-                self._spread.send(frame)
-            else:
-                batch = decode(frame.body)
-                assert isinstance(batch, Batch)
-                self._hand(batch, frame, relay, attempts)
+            self._hand([each.batch for each in lost], 1 + min(each.attempts for each in lost))
 
     def _flush(self) -> None:
         now, window = self._ctx.now.mono, self._window()
@@ -293,7 +305,6 @@ class Relay:
         self._flush_to_others()
         batches, hop = self._for_home.take()
         self._gathered.clear()
-        self._pending_bytes = 0
         merged = merge(batches, self._ctx.name)
         frames = [Frame(body) for body in split(merged, self._limit)]
         whole = frames[0] if len(frames) == 1 else None
@@ -317,9 +328,5 @@ class Relay:
         return tuple(relay.address for relay in map(self._choose, regions) if relay is not None)
 
     def _hand_on(self, batches: list[Batch], relays: tuple[Address, ...], hop: int) -> None:
-        frames = self._frames(batches)
-        self._ctx.effects += [Send(relays, frame, hop + 1, CROSSLINK) for frame in frames]
-
-    def _frames(self, batches: list[Batch]) -> list[Frame]:
-        merged = merge(batches, self._ctx.name)
-        return [Frame(body) for body in split(merged, self._limit)]
+        for body in split(merge(batches, self._ctx.name), self._limit):
+            self._ctx.effects.append(Send(relays, Frame(body), hop + 1, CROSSLINK))

@@ -49,8 +49,6 @@ def settle(
     store: Store, rows: Collection[Row], outcome: Outcome, reader: Reader
 ) -> tuple[Sequence[str], list[Conflict]]:
     """Leaves whose visible value the insertion of these rows may have changed, and the conflicts that it made."""
-    if not outcome.contended and not outcome.overlapped:
-        return outcome.changed, []
     changed = list(outcome.changed)
     found: list[Conflict] = []
     for key, before in outcome.contended.items():

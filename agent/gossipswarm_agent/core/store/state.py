@@ -96,7 +96,10 @@ class State:
     def _insert(self, batch: Batch) -> tuple[Sequence[str], list[Conflict]]:
         """Join rows in; what changed to the eye, and the conflicts that this made."""
         self._store.history.keep(self._ctx.settings)
-        return settle(self._store, batch.rows, self._store.insert(batch), self.reader)
+        outcome = self._store.insert(batch)
+        if not outcome.contended and not outcome.overlapped:
+            return outcome.changed, []
+        return settle(self._store, batch.rows, outcome, self.reader)
 
     # --- what comes from others -------------------------------------------------------------------
 
