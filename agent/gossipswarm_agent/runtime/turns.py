@@ -28,7 +28,7 @@ class Turns:
         """Return once a piece of some milliseconds may begin."""
         # An event for each round would cost every request, and few ever wait.
         while self._round is not None and time.monotonic() - self._round >= self.round_seconds:  # noqa: ASYNC110
-            await asyncio.sleep(0)
+            await asyncio.sleep(self._pause)
         if self._round is None:
             self._round = time.monotonic()
             asyncio.get_running_loop().call_soon(self._end_round)

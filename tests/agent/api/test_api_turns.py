@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+import time
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
@@ -123,10 +124,7 @@ async def test_gossip_goes_on_while_much_is_read(
 
 
 async def test_full_round_is_followed_by_its_pause() -> None:
-    turns = Turns(round_seconds=0.0, pause=3600.0)
+    turns, begun = Turns(round_seconds=0.0, pause=0.05), time.monotonic()
     await turns.begin()
-    second = asyncio.create_task(turns.begin())
-    for _ in range(10):
-        await asyncio.sleep(0)
-    assert not second.done()
-    second.cancel()
+    await turns.begin()
+    assert time.monotonic() - begun > 0.04
