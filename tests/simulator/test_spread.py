@@ -267,6 +267,18 @@ def test_write_during_a_cut_is_confirmed_soon_after_it(cut_seconds: int) -> None
     world.run_until(lambda: receipts.report(dot).received == 9, 3.0)
 
 
+def test_receipted_write_survives_a_power_cut_of_all() -> None:
+    world = small_world(1)
+    world.write(f"{EAST}-1", "app.x", 1, traced=True)
+    receipts = node(world, f"{EAST}-1").receipts
+    world.run_until(lambda: bool(receipts.samples), 1.0)
+    for name in world.agents:
+        world.crash(name, machine=True)
+    for name in world.agents:
+        world.start(name)
+    assert values(world, "app.x") == {1}
+
+
 def test_returning_agent_is_not_reported_missing() -> None:
     world = small_world(1)
     world.crash(f"{WEST}-1")

@@ -10,7 +10,7 @@ The node routes; what happens is decided by its parts, each of which owns one co
     relay        the merged stream under load    receipts     proof of delivery
     rounds       the textbook mode               stability    when deletions may go
     sync         what makes up for every loss    holders      who has everything on disk
-    replicator   a batch's way through them
+    replicator   a batch's way through them      barrier      receipts wait for the disk
 
 Effects of one event are in the order in which they must be carried out.
 """
@@ -97,7 +97,9 @@ class Node:
         self.relay, self.rounds = replicator.relay, replicator.rounds
         self.sync, self.healing = replicator.sync, replicator.healing
         self.catching_up = self.sync.catching_up
-        self.holders = Holders(ctx, self.membership, self.state, self.sync.fetch)
+        self.holders = Holders(
+            ctx, self.membership, self.state, replicator.barrier, self.sync.fetch
+        )
         self.stability = Stability(ctx, self.membership, self.state, self.holders)
         self._replicating, self._confirming = self._handlers()
         self._watch_due: float | None = None
@@ -169,7 +171,7 @@ class Node:
                 self.writes.write(event, self.parameters.refusal(event))
             case Durable():
                 self.writes.durable(event.token)
-                self.holders.durable(event.token)
+                self._replicator.barrier.durable(event.token)
             case Tick():
                 self._ctx.lag = max(0.0, self._ctx.now.mono - self.deadline)
                 self.membership.tick()
@@ -177,7 +179,7 @@ class Node:
                 self._ctx.timers.run(self._ctx.now.mono)
             case JournalFailed():
                 self.writes.failed(event)
-                self.holders.failed(event.token)
+                self._replicator.barrier.failed(event.token)
             case PeerList():
                 self.membership.set_peers(event.seeds, event.declared)
                 # Where all agents have the same seeds, one is the agent itself.

@@ -189,7 +189,7 @@ async def test_full_disks_refuse_writes_until_there_is_space(tmp_path: Path, mon
         running(config_of("a", data_dir=tmp_path, seeds=[seed_of(peer)])) as agent,
     ):
         await agent.write(put("before", 1))
-        await until(lambda: peer.read("before") is not None)
+        await until(lambda: peer.read("before") and peer.node.membership.live())
         with full_disk(agent.journal.bytes + 100):
             with pytest.raises(WriteRefused) as refused:
                 await agent.write(put("during", "x" * 500))
@@ -197,12 +197,14 @@ async def test_full_disks_refuse_writes_until_there_is_space(tmp_path: Path, mon
             assert agent.read("during") is None
             assert agent.read("before").value == 1
             # Gossip goes on: writes of others are seen, though not journalled yet.
-            await peer.write(put("from-peer", "y" * 500))
+            [written] = await peer.write(put("from-peer", "y" * 500), traced=True)
             await until(lambda: agent.read("from-peer") is not None)
             await until(lambda: agent.driver.commits.trouble is not None)
             with pytest.raises(NotHandedOver):
                 await peer.departure.drain(copies=1, leaving=(), seconds=0.5, hold=0.1)
+            assert (await peer.driver.wait_converged(written.dot, 1.0, 0.0)).missing == ["a"]
         await until(lambda: agent.driver.commits.trouble is None)
+        assert (await peer.driver.wait_converged(written.dot, 1.0, SECONDS)).converged
         found = await peer.departure.drain(copies=1, leaving=(), seconds=SECONDS, hold=0.1)
         assert found == ["a"]
         await agent.write(put("after", 2))

@@ -88,7 +88,7 @@ async def test_ticks_go_on_after_a_bug(monkeypatch) -> None:
     monkeypatch.setattr("gossipswarm_agent.runtime.driver.PAUSE_AFTER_DEFECT", 0.05)
     async with running(config_of("a")) as seed:
         agent = await Agent.start(config_of("b", seeds=[seed_of(seed)]))
-        tick = agent.node._tick
+        tick = agent.node.membership.tick
         failures = iter([ValueError("a bug")] * 2)
 
         def faulty() -> None:
@@ -96,7 +96,7 @@ async def test_ticks_go_on_after_a_bug(monkeypatch) -> None:
                 raise failure
             tick()
 
-        agent.node._tick = faulty
+        agent.node.membership.tick = faulty
         await until(lambda: agent.ready)
         assert agent.driver.defects == 2
         await agent.stop()

@@ -169,7 +169,7 @@ async def test_fields_of_newer_versions_are_ignored() -> None:
     async with swarm(["us-east", "us-east"]) as (agent, other):
         insider = Insider(agent)
         probes = agent.node.counters.get("dropped_malformed", 0)
-        known = messages.encode(messages.Digest(other.config.name, 1, 2, False))
+        known = messages.encode(messages.Digest(other.config.name, 1, 2))
         fields = msgspec.msgpack.decode(known)
         insider.send(msgspec.msgpack.encode([*fields, "new", {"field": 1}]))
         insider.close()

@@ -1,4 +1,4 @@
-"""Receipts: who holds all of this, on disk?
+"""Receipts for a version vector: who holds all of this, on disk?
 
 An agent that leaves for good waits for a few of them, a deletion for one from everybody.
 
@@ -17,8 +17,8 @@ from typing import Final
 import msgspec
 
 from gossipswarm_agent.core.context import Context
-from gossipswarm_agent.core.effects import Append
 from gossipswarm_agent.core.membership.membership import Member, Membership
+from gossipswarm_agent.core.replication.barrier import Barrier
 from gossipswarm_agent.core.store.state import State
 from gossipswarm_agent.core.wire.frames import Address
 from gossipswarm_agent.core.wire.messages import HoldReply, HoldRequest
@@ -26,8 +26,6 @@ from gossipswarm_agent.core.wire.messages import HoldReply, HoldRequest
 FIRST_RETRY: Final = 0.2
 RETRY_LIMIT: Final = 1.0
 """Seconds between two rounds of requests, at first and at last."""
-UNSYNCED_LIMIT: Final = 64
-"""Requests whose answers wait for the disk; a further one is not answered, and comes again."""
 
 
 class _Question(msgspec.Struct):
@@ -55,6 +53,7 @@ class Holders:
         ctx: Context,
         membership: Membership,
         state: State,
+        barrier: Barrier,
         fetch: Callable[[Address], None],
     ) -> None:
         self.leaving = False
@@ -64,13 +63,11 @@ class Holders:
         self._ctx = ctx
         self._membership = membership
         self._state = state
+        self._barrier = barrier
         self._fetch = fetch
         self._questions: dict[int, _Question] = {}
         """By the token of who waits for the answer."""
         self._numbers = 0
-        self._unsynced: dict[int, tuple[Address, int]] = {}
-        """Token of a sync to whom it will be told."""
-        self._syncs = 0
         self._timer = ctx.timers.add(self._ask_again)
 
     # --- who asks ---------------------------------------------------------------------------------
@@ -164,24 +161,5 @@ class Holders:
             self._ctx.send([address], HoldReply(self._ctx.name, message.number, leaving=True))
         elif not self._state.vector.includes(message.seen, message.ahead):
             self._fetch(address)
-        elif self._ctx.settings.durability == "memory":
-            self._confirm(address, message.number)
-        elif len(self._unsynced) < UNSYNCED_LIMIT:
-            self._syncs -= 1  # below zero, where no token of a caller is
-            self._unsynced[self._syncs] = address, message.number
-            # All of it is in the journal already; it is synced with whatever comes next.
-            record = self._state.identity_record()
-            self._ctx.effects.append(Append(record, self._syncs, whole=True))
-
-    def durable(self, token: int) -> None:
-        """The disk has everything up to this token."""
-        asked = self._unsynced.pop(token, None)
-        if asked is not None:
-            self._confirm(*asked)
-
-    def failed(self, token: int) -> None:
-        """The disk refused it; whoever asked will ask others."""
-        self._unsynced.pop(token, None)
-
-    def _confirm(self, address: Address, number: int) -> None:
-        self._ctx.send([address], HoldReply(self._ctx.name, number))
+        else:
+            self._barrier.send([(address, HoldReply(self._ctx.name, message.number))])

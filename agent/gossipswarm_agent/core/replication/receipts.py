@@ -1,4 +1,5 @@
-"""Proof of delivery: every agent tells a traced write's origin when, and after how many hops, it held it.
+"""Proof of delivery: every agent tells a traced write's origin when, and after how many hops, it held it. It does so
+once its disk has the write (barrier.py).
 
 The origin keeps who answered. A round is a hop of the eager trees or, with ``eager: false``, an interval
 of the clock; round 1 is the origin alone.
@@ -19,6 +20,7 @@ from gossipswarm_agent.core.clock import Instant
 from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.effects import Notify, Reply
 from gossipswarm_agent.core.membership.membership import Membership
+from gossipswarm_agent.core.replication.barrier import Barrier
 from gossipswarm_agent.core.store.versions import VersionVector, agent_of
 from gossipswarm_agent.core.wire.messages import Receipt, ReceiptRequest
 from gossipswarm_agent.core.wire.rows import Batch, Dot, Ranges
@@ -36,6 +38,8 @@ ANSWERS_REMEMBERED: Final = 1024
 """Receipts that can be given again, as they were, to an origin that missed them."""
 REPAIRS_REMEMBERED: Final = 64
 """Repairs whose time is kept, for origins that ask about what came by them."""
+_DOTS: Final = 24
+"""Of one receipt, which has to fit into a datagram."""
 REPAIRED: Final = 0
 """Hop of a row that came by repair."""
 
@@ -106,11 +110,20 @@ class _Waiter(msgspec.Struct):
 class Receipts:
     """Answers others' traced writes, collects the answers to own ones."""
 
-    def __init__(self, ctx: Context, membership: Membership, vector: VersionVector) -> None:
+    def __init__(
+        self,
+        ctx: Context,
+        membership: Membership,
+        vector: VersionVector,
+        barrier: Barrier,
+        is_busy: Callable[[], bool],
+    ) -> None:
         self._ctx = ctx
         self._began = ctx.now.mono
         self._membership = membership
         self._vector = vector
+        self._barrier = barrier
+        self._is_busy = is_busy
         self._writes: OrderedDict[tuple[str, int], _Traced] = OrderedDict()
         self._open: list[tuple[float, tuple[str, int]]] = []
         """Heap of when to ask about which write."""
@@ -251,12 +264,15 @@ class Receipts:
         if not self._owed:
             return
         owed, self._owed = self._owed, {}
-        for agent, dots in owed.items():
-            member = self._membership.members.get(agent)
-            if member is not None:
-                for first in range(0, len(dots), 24):
-                    receipt = Receipt(self._ctx.name, dots[first : first + 24])
-                    self._ctx.send([member.address], receipt)
+        members = self._membership.members
+        self._barrier.send(
+            [
+                (members[agent].address, Receipt(self._ctx.name, dots[first : first + _DOTS]))
+                for agent, dots in owed.items()
+                if agent in members
+                for first in range(0, len(dots), _DOTS)
+            ]
+        )
 
     def repaired(self, fresh: Ranges) -> None:
         """These dots came by repair, which does not say which of them are traced."""
@@ -294,7 +310,8 @@ class Receipts:
             self._progress(traced)
             if traced.full_at is not None:
                 continue
-            self._ask(traced)
+            if traced.asked or not self._is_busy():  # the stream takes longer than trees do
+                self._ask(traced)
             traced.asked += 1
             if traced.asked < len(ASK_AFTER):
                 self._ask_at(now + ASK_AFTER[traced.asked], dot)

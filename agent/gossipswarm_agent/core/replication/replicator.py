@@ -10,6 +10,7 @@ from gossipswarm_agent.core.context import Context
 from gossipswarm_agent.core.effects import Append, Notify, Rewrite
 from gossipswarm_agent.core.membership.membership import Member, Membership
 from gossipswarm_agent.core.regions.regions import Regions
+from gossipswarm_agent.core.replication.barrier import Barrier
 from gossipswarm_agent.core.replication.broadcast import (
     CROSSLINK,
     HOME_TREES,
@@ -60,7 +61,10 @@ class Replicator:
         )
         peers = Peers(ctx, membership, self._regions)
         self.rounds = Rounds(ctx, membership, peers)
-        self.receipts = Receipts(ctx, membership, self._state.vector)
+        self.barrier = Barrier(ctx, state)
+        self.receipts = Receipts(
+            ctx, membership, state.vector, self.barrier, lambda: self.relay.busy
+        )
         self.sync = Sync(
             ctx,
             membership,
