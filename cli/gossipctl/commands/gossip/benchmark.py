@@ -283,8 +283,9 @@ COMMANDS = {
     "benchmark": Command(
         _benchmark,
         _arguments,
-        """Write many updates at many agents at once and measure. A writer sends its next update when its last
-        one is acknowledged; the clock stops when every agent holds every update, checked by their number and by
+        """Write many updates at many agents at once and measure. --concurrency updates are in flight at any time: with
+        50, five writers have ten each, or with --batch 1 fifty have one each, which is slower. A writer sends its next
+        update when one is acknowledged; the clock stops when every agent holds every update, checked by their number and by
         equal state hashes. Convergence is measured on a sample of traced updates. What was written is deleted
         afterwards, and the command ends when every agent has heard of that.""",
         (
