@@ -93,11 +93,11 @@ async def test_keys_are_deleted_once_an_agent_answers(demo: World) -> None:
     demo.apply("settings", data={"a": 1})
     await demo.converged()
     for one in demo.agents:
-        one.agent.degrade(True)
+        one.agent.driver.degrade(True)
     demo.remove("settings")
     assert await demo.reconcile() == 30.0
     for one in demo.agents:
-        one.agent.degrade(False)
+        one.agent.driver.degrade(False)
     demo.restart()
     assert await demo.reconcile() is None
     await until(lambda: values(demo) == [None] * 3)
@@ -265,13 +265,13 @@ async def test_writes_refused_by_a_read_only_swarm_follow_later(demo: World) -> 
     demo.apply("settings", data={"a": 1, "b": 1})
     await demo.converged()
     for one in demo.agents:
-        one.agent.degrade(True)
+        one.agent.driver.degrade(True)
     demo.apply("settings", data={"a": 2, "c": 2})
     await demo.until(lambda: demo.condition("settings", "Synced")[1] == "SwarmReadOnly")
     demo.apply("settings", data={"a": 3, "d": 3})
     await demo.reconcile()
     for one in demo.agents:
-        one.agent.degrade(False)
+        one.agent.driver.degrade(False)
     await demo.converged()
     assert values(demo) == [{"a": 3, "d": 3}] * 3
     assert demo.condition("settings", "Drifted")[:2] == ("False", "InSync")
