@@ -83,9 +83,10 @@ class Agent:
         """Wall clock in milliseconds when this agent started."""
         self.driver = Driver(node, journal, rng)
         """What runs the core."""
-        self.write = self.driver.write
         self.driver.on_notify = self.announce
         self.driver.on_changed = self._note_changes
+        self.write = self.driver.write
+        """See ``Driver.write``."""
         self.transport = Transport(
             sockets,
             (config.advertise or config.host, sockets.port),

@@ -1,7 +1,7 @@
 """Between the core and the journal: what is appended together, synced together and acknowledged together.
 
-Records of writes that somebody waits for go to the journal after this round of the event loop, together with all that came before, and share a sync with
-other journals of the process. Records that came from peers wait a little longer: peers have them,
+Records of writes that somebody waits for go to the journal after this round of the event loop, together with all that came before,
+and share a sync with other journals of the process. Records that came from peers wait a little longer: peers have them,
 so nothing is lost with the process but the time to fetch them again.
 """
 

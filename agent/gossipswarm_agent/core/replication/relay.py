@@ -4,6 +4,7 @@ Per write, a spread tree costs every agent a datagram. Above some tens of writes
 hand them to the region's relay, which merges what comes within a window of time into one
 batch, sends it down one tree at home and hands it to the other regions' relays. A relay is no sequencer:
 it may be lost at any time, and any other may take over, because batches are idempotent and unordered.
+Decision 62 says how long a write waits where.
 
 What was handed to a relay is remembered until it comes back down the tree. If it does not, it goes out
 over the sender's own trees, and the next relay in line is tried from then on.
