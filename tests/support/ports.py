@@ -6,6 +6,8 @@ import os
 import random
 import socket
 from collections.abc import Iterator
+from functools import cache
+from itertools import cycle, islice
 from pathlib import Path
 from typing import Final
 
@@ -38,9 +40,15 @@ def free_port() -> int:
 
 
 def _candidates() -> Iterator[int]:
+    """This process's ports, from where the last call stopped: one that was given out may not be bound yet."""
+    return islice(_in_turn(), WIDTH // PROCESSES)
+
+
+@cache
+def _in_turn() -> Iterator[int]:
     first = int(_EPHEMERAL.read_text("ascii").split()[0]) if _EPHEMERAL.exists() else 49_152
     ports = range(max(1024, first - WIDTH), first)[process_number() :: PROCESSES]
-    yield from random.SystemRandom().sample(ports, len(ports))
+    return cycle(random.SystemRandom().sample(ports, len(ports)))
 
 
 def _is_free(port: int) -> bool:

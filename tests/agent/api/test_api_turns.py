@@ -8,7 +8,7 @@ import time
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import DEFAULT, Mock
 
 import pytest
 
@@ -84,8 +84,10 @@ async def test_probes_do_not_wait_for_edges_of_many_prefixes(
         assert known is not None
         await until(lambda: sum(edge.vector is None for edge in known) == CALLERS)
         before = counted.call_count
+        begun = asyncio.Event()  # all may be sent between two polls
+        counted.side_effect = lambda *_: begun.set() or DEFAULT
         await agent.agent.write(put("app", 1))
-        await until(lambda: counted.call_count > before)
+        await begun.wait()
         assert (await agent.ask("GET", "/healthz")).status == 200
         assert counted.call_count - before < CALLERS
         await until(lambda: counted.call_count - before == CALLERS)

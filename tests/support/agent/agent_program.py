@@ -95,6 +95,8 @@ async def program_here(
 
     try:
         await until(lambda: task.done() or follows_its_files())
+        if task.done():
+            task.result()  # says why
         yield port
     finally:
         task.cancel()
